@@ -21,7 +21,7 @@ std::string phase_reason(const View& view) {
 }
 
 // Returns why the app keeps this node from being ready, or an empty string if it doesn't.
-std::string app_reason(const View& view) {
+std::string app_not_ready_reason(const View& view) {
   const AppView& app = view.app;
   if (!app.required || app.state == AppState::none || app.state == AppState::up) return "";
   const std::string how = app.state == AppState::starting ? " has not started yet"
@@ -31,7 +31,7 @@ std::string app_reason(const View& view) {
   return "the app at " + view.app_settings.address + how + (app.reason.empty() ? "" : ": " + app.reason);
 }
 
-Response not_ready(const View& view, const std::vector<std::string>& reasons) {
+Response not_ready_response(const View& view, const std::vector<std::string>& reasons) {
   Response response =
       json_response({{"ready", false}, {"phase", phase_name(view.phase)}, {"reasons", reasons}}, 503);
   const Code code = view.phase == Phase::draining                                ? Code::draining
@@ -52,14 +52,14 @@ Response ready_page(const Call& call) {
   std::vector<std::string> reasons;
   if (view.phase != Phase::ready || !view.phase_reason.empty()) reasons.push_back(phase_reason(view));
   if (!view.name_conflict.empty()) reasons.push_back(view.name_conflict);
-  if (auto reason = app_reason(view); !reason.empty()) reasons.push_back(std::move(reason));
-  return reasons.empty() ? no_content() : not_ready(view, reasons);
+  if (auto reason = app_not_ready_reason(view); !reason.empty()) reasons.push_back(std::move(reason));
+  return reasons.empty() ? no_content() : not_ready_response(view, reasons);
 }
 
 // Reports whether the app can send requests through this node: true after joining, even during a drain.
 Response outbound_page(const Call& call) {
   const View& view = call.context.view;
-  return view.phase == Phase::joining ? not_ready(view, {phase_reason(view)}) : no_content();
+  return view.phase == Phase::joining ? not_ready_response(view, {phase_reason(view)}) : no_content();
 }
 
 Response metrics_page(const Call& call) {
@@ -225,13 +225,13 @@ const Route* find_route(std::string_view path) {
 // Returns a Later::poll response if the read must wait, an error response, or nullopt to serve the read now.
 // The read waits only if ?index=, the last index that the client saw, equals View::index. A greater index
 // comes from another node or from an earlier process, so that client gets the current state at once.
-std::optional<Response> long_poll(const Context& context, const Query& query) {
-  const auto known = query.get("index");
-  if (!known) return std::nullopt;
-  const auto index = parse_integer(*known);
+std::optional<Response> defer_if_long_poll(const Context& context, const Query& query) {
+  const auto known_index = query.get("index");
+  if (!known_index) return std::nullopt;
+  const auto index = parse_integer(*known_index);
   if (!index || *index < 0)
     return problem(Code::bad_request, "index must be the Ringside-Index of an earlier response, not '" +
-                                          std::string(*known) + "'");
+                                          std::string(*known_index) + "'");
   const std::string_view text = query.get("wait").value_or("");
   const auto wait = text.empty() ? Result<Millis, std::string>(limits::long_poll_time) : parse_duration(text);
   if (!wait) return problem(Code::bad_request, "wait: " + wait.error());
@@ -239,7 +239,7 @@ std::optional<Response> long_poll(const Context& context, const Query& query) {
   return wait_for_change(context, std::min(*wait, Millis(limits::long_poll_time_max)));
 }
 
-Page page_for(const Route& route, std::string_view method) {
+Page page_for_method(const Route& route, std::string_view method) {
   if (method == "GET" || method == "HEAD") return route.get;
   if (method == "POST") return route.post;
   if (method == "PUT") return route.put;
@@ -256,8 +256,8 @@ std::string allowed_methods(const Route& route) {
   return all;
 }
 
-Response serve(const Context& context, const Request& request, const Route& route) {
-  const Page page = page_for(route, request.method);
+Response serve_route(const Context& context, const Request& request, const Route& route) {
+  const Page page = page_for_method(route, request.method);
   if (page == nullptr) {
     Response refusal = problem(Code::method_not_allowed, std::string(request.method) + " is not allowed on " +
                                                              std::string(request.path));
@@ -269,7 +269,7 @@ Response serve(const Context& context, const Request& request, const Route& rout
   if (route.dev && !context.view.dev)
     return problem(Code::forbidden, "fault injection is only available on a node started with --dev");
   if (route.polled && page == route.get)
-    if (auto answer = long_poll(context, *query)) return std::move(*answer);
+    if (auto answer = defer_if_long_poll(context, *query)) return std::move(*answer);
   return page({context, request, *query, request.path.substr(route.path.size())});
 }
 
@@ -307,8 +307,8 @@ Response no_content() {
 Response handle(const Context& context, const Request& request) {
   if (request.path == "*" && request.method == "OPTIONS")
     return no_content();  // clients use "OPTIONS *" as a ping (RFC 9110 9.3.7)
-  if (request.path == "/") return serve(context, request, Route{"/", front_page});
-  if (const Route* route = find_route(request.path)) return serve(context, request, *route);
+  if (request.path == "/") return serve_route(context, request, Route{"/", front_page});
+  if (const Route* route = find_route(request.path)) return serve_route(context, request, *route);
   return problem(Code::not_found, "ringside's API has no path " + std::string(request.path) +
                                       ", and the request has no key to route it to an app");
 }

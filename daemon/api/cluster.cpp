@@ -22,7 +22,7 @@ bool is_list_of_peers(const Json& body) {
 }
 
 // Converts a member's lookup response to {"owner", ...} or {"error"}. The caller adds the member's name.
-Json row_of(const View& view, const OwnerLookupResult& asked) {
+Json lookup_result_json(const View& view, const OwnerLookupResult& asked) {
   if (!asked.answer) return {{"error", "no response within " + print_duration(limits::member_ask_time)}};
   const Json answer = parse_json(*asked.answer);
   const std::string owner = text_at(answer, "dest");
@@ -39,7 +39,7 @@ Json row_of(const View& view, const OwnerLookupResult& asked) {
 }
 
 // Returns the address of the member named in the path, or "*" (all peers). The error is the response to send.
-Result<std::string, Response> peer_in(const Call& call) {
+Result<std::string, Response> peer_in_path(const Call& call) {
   if (call.rest == "*" || call.rest == "%2A" || call.rest == "%2a") return std::string("*");
   const auto member = member_in_path(call.context.view, call.rest);
   if (!member) return member.error();
@@ -68,7 +68,7 @@ Response evict_member(const Call& call) {
 }
 
 Response join_peers(const Call& call) {
-  if (auto refusal = oversized(call, "a short list of peers")) return *refusal;
+  if (auto refusal = refuse_if_oversized(call, "a short list of peers")) return *refusal;
   const Json body = parse_json(call.request.body);
   if (!is_list_of_peers(body))
     return problem(Code::bad_request, R"(the body must look like {"peers": ["10.0.0.5:7601"]})");
@@ -114,13 +114,13 @@ Response partitions_answer(std::span<const AskedMember> members, std::span<const
   std::vector<std::pair<std::uint32_t, std::vector<std::string>>> groups(by_checksum.begin(),
                                                                          by_checksum.end());
   stable_sort(groups, [](const auto& a, const auto& b) { return a.second.size() > b.second.size(); });
-  Json shown = Json::array();
+  Json groups_json = Json::array();
   for (auto& [checksum, names] : groups) {
     std::ranges::sort(names);
-    shown.push_back({{"checksum", hex32(checksum)}, {"members", names}});
+    groups_json.push_back({{"checksum", hex32(checksum)}, {"members", names}});
   }
   std::ranges::sort(silent);
-  Json body{{"agree", groups.size() == 1}, {"groups", std::move(shown)}, {"silent", silent}};
+  Json body{{"agree", groups.size() == 1}, {"groups", std::move(groups_json)}, {"silent", silent}};
   for (const Warning& warning : warnings)
     if (warning.code == "points_differ" || warning.code == "store_differs")
       body["settings"].push_back(warning.detail);
@@ -143,7 +143,7 @@ Response owners_answer(const View& view, std::string_view key, std::span<const O
   std::set<std::string> owners;
   Json nodes = Json::array();
   for (const OwnerLookupResult& asked : all) {
-    const Json row = row_of(view, asked);
+    const Json row = lookup_result_json(view, asked);
     if (row.contains("owner_address")) owners.insert(row["owner_address"].get<std::string>());
     Json node{{"name", asked.name}, {"address", asked.address}};
     node.update(row);
@@ -163,13 +163,13 @@ Response faults_page(const Call& call) {
 }
 
 Response set_fault(const Call& call) {
-  if (auto refusal = oversized(call, "a short description of the fault")) return *refusal;
+  if (auto refusal = refuse_if_oversized(call, "a short description of the fault")) return *refusal;
   const Json body = parse_json(call.request.body);
   const bool drop = body == Json{{"drop", true}};
   const auto delay = only_text(body, "delay");
   if (!drop && !delay)
     return problem(Code::bad_request, R"(the body must be {"drop": true} or look like {"delay": "200ms"})");
-  auto peer = peer_in(call);
+  auto peer = peer_in_path(call);
   if (!peer) return std::move(peer).error();
   Fault fault{.drop = drop};
   if (delay) {
@@ -184,7 +184,7 @@ Response set_fault(const Call& call) {
 }
 
 Response remove_fault(const Call& call) {
-  auto peer = peer_in(call);
+  auto peer = peer_in_path(call);
   if (!peer) return std::move(peer).error();
   return admin_command(&Admin::set_fault, std::move(*peer), std::nullopt);
 }

@@ -15,8 +15,8 @@ namespace {
 constexpr Millis timeout_max{24 * 3600 * 1000};  // the same maximum as for the option drain.timeout
 
 // Returns a command that calls `start` with the timeout in `text`. `where` names the parameter in errors.
-Response with_timeout(Response (Admin::*start)(std::optional<Millis>), std::optional<std::string_view> text,
-                      const std::string& where) {
+Response command_with_timeout(Response (Admin::*start)(std::optional<Millis>),
+                              std::optional<std::string_view> text, const std::string& where) {
   std::optional<Millis> timeout;
   if (text) {
     const auto given = parse_duration(*text);
@@ -74,16 +74,16 @@ Response drained_page(const Call& call) {
 
 // The body is empty, or {"timeout": "30s"}.
 Response start_drain(const Call& call) {
-  if (auto refusal = oversized(call, "a duration")) return *refusal;
+  if (auto refusal = refuse_if_oversized(call, "a duration")) return *refusal;
   const Json body = call.request.body.empty() ? Json::object() : parse_json(call.request.body);
   const auto timeout = only_text(body, "timeout");
   if (!timeout && !(body.is_object() && body.empty()))
     return problem(Code::bad_request, R"(the body must look like {"timeout": "30s"})");
-  return with_timeout(&Admin::start_drain, timeout, "timeout");
+  return command_with_timeout(&Admin::start_drain, timeout, "timeout");
 }
 
 Response leave_cluster(const Call& call) {
-  return with_timeout(&Admin::leave, call.query.get("wait"), "wait");
+  return command_with_timeout(&Admin::leave, call.query.get("wait"), "wait");
 }
 
 }  // namespace ringside::api

@@ -16,14 +16,15 @@ namespace {
 std::string unknown_field_error(const EffectSyntax& syntax, std::string_view unknown) {
   std::vector<std::string> names;
   for (const Option& option : syntax.fields) names.emplace_back(option.field);
-  const std::string meant = closest(unknown, names);
-  return "is not a field of this kind of effect; " +
-         (meant.empty() ? "its fields are " + joined(names, ", ") : "did you mean " + quote(meant) + "?");
+  const std::string suggestion = closest(unknown, names);
+  return "is not a field of this kind of effect; " + (suggestion.empty()
+                                                          ? "its fields are " + joined(names, ", ")
+                                                          : "did you mean " + quote(suggestion) + "?");
 }
 
 Result<Effect, std::string> read_effect(std::string_view text, std::span<const EffectSyntax* const> kinds,
                                         std::size_t index) {
-  const json::Members members = json::members_of_part(text).value_or(json::Members());
+  const json::Members members = json::members_of_validated(text).value_or(json::Members());
   const auto count = [&members](std::string_view name) {
     return std::ranges::count(members, name, &json::Members::value_type::first);
   };
@@ -119,11 +120,11 @@ std::optional<std::string_view> Arguments::get(const Option& option) const {
 
 std::optional<std::string> Arguments::check(const Option& option, std::size_t most) const {
   const auto value = get(option);
-  const auto is_it = [&](const http::Field& field) {
+  const auto is_option_header = [&](const http::Field& field) {
     return http::equals_ignore_case(field.name, option.header);
   };
   if (!value || (!value->empty() && value->size() <= most &&
-                 (headers_ == nullptr || std::ranges::count_if(*headers_, is_it) == 1)))
+                 (headers_ == nullptr || std::ranges::count_if(*headers_, is_option_header) == 1)))
     return std::nullopt;
   return name_of(option) + " must be a single value of 1 to " + std::to_string(most) + " bytes";
 }
@@ -132,12 +133,12 @@ std::optional<std::string> Arguments::check(const Option& option, std::size_t mo
 
 Result<void, std::string> parse_effects(std::string_view value, std::span<const EffectSyntax* const> kinds,
                                         std::vector<Effect>& into) {
-  const std::string all = "[" + std::string(value) + "]";
-  const auto lists = json::elements_of(all);
+  const std::string wrapped_in_array = "[" + std::string(value) + "]";
+  const auto lists = json::elements_of(wrapped_in_array);
   if (!lists) return std::string("the header is not JSON in ASCII or UTF-8");
   for (const std::string_view list : *lists) {
     if (list == "null") continue;  // Go encodes a nil slice as null
-    const auto elements = json::elements_of_part(list);
+    const auto elements = json::elements_of_validated(list);
     if (!elements) return std::string("the header is not a JSON array");
     for (const std::string_view element : *elements) {
       auto effect = read_effect(element, kinds, into.size());

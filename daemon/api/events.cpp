@@ -29,13 +29,13 @@ Json member_event_json(const MemberView& member) {
           {"labels", labels_json(member.labels)}};
 }
 
-bool shown_alike(const MemberView& a, const MemberView& b) {
+bool are_shown_alike(const MemberView& a, const MemberView& b) {
   return a.name == b.name && shown_status(a) == shown_status(b) && a.app == b.app &&
          a.incarnation == b.incarnation && a.labels == b.labels && a.weight == b.weight &&
          a.damped == b.damped;
 }
 
-EventType type_of(const MemberView* before, const MemberView& after) {
+EventType member_event_type(const MemberView* before, const MemberView& after) {
   const Status now = shown_status(after);
   if (after.damped && !(before != nullptr && before->damped)) return EventType::member_damped;
   const auto was = [before](Status status) { return before != nullptr && shown_status(*before) == status; };
@@ -55,7 +55,7 @@ struct MemberCounts {
   std::size_t faulty = 0, living = 0;
   // True if most other members are faulty: a partition is more likely than so many simultaneous failures. A
   // single faulty member never counts as a partition, even in a cluster of two.
-  [[nodiscard]] bool partition() const { return faulty >= 2 && faulty > living; }
+  [[nodiscard]] bool suggests_partition() const { return faulty >= 2 && faulty > living; }
 };
 MemberCounts count_members(const View& view) {
   MemberCounts count;
@@ -71,9 +71,9 @@ MemberCounts count_members(const View& view) {
 using AddEvent = std::function<void(EventType, Json)>;
 
 // Adds an event for each changed member. Walks both member lists in step: they are sorted by address.
-void member_events(const View& before, const View& after, const AddEvent& add) {
+void add_member_events(const View& before, const View& after, const AddEvent& add) {
   // Reports a member that is missing from `after`. Skips a tombstone, whose removal was reported earlier.
-  const auto forgotten = [&](const MemberView& member) {
+  const auto add_removal_event = [&](const MemberView& member) {
     if (shown_status(member) == Status::tombstone) return;
     Json body = member_event_json(member);
     body["before"] = to_string(shown_status(member));
@@ -83,17 +83,17 @@ void member_events(const View& before, const View& after, const AddEvent& add) {
   };
   auto old = before.members.begin();
   for (const MemberView& member : after.members) {
-    for (; old != before.members.end() && old->address < member.address; ++old) forgotten(*old);
+    for (; old != before.members.end() && old->address < member.address; ++old) add_removal_event(*old);
     const MemberView* was = old != before.members.end() && old->address == member.address ? &*old++ : nullptr;
     const bool is_reported =
         shown_status(member) != Status::tombstone ||
         (was != nullptr && shown_status(*was) != Status::tombstone);  // report a tombstone once
-    if (!is_reported || (was != nullptr && shown_alike(*was, member))) continue;
+    if (!is_reported || (was != nullptr && are_shown_alike(*was, member))) continue;
     Json body = member_event_json(member);
     body["before"] = was == nullptr ? Json() : Json(to_string(shown_status(*was)));
-    add(type_of(was, member), std::move(body));
+    add(member_event_type(was, member), std::move(body));
   }
-  for (; old != before.members.end(); ++old) forgotten(*old);
+  for (; old != before.members.end(); ++old) add_removal_event(*old);
 }
 
 // Lists the servers that were added, removed or reweighted between two views. The loop relies on both rings'
@@ -111,9 +111,9 @@ Json causes_json(const View& before, const View& after) {
   const auto old = before.ring->servers();
   const auto now = after.ring->servers();
   for (std::size_t i = 0, j = 0; i < old.size() || j < now.size();) {
-    const bool stays =
+    const bool is_same_server =
         i < old.size() && j < now.size() && old[i].address == now[j].address && old[i].name == now[j].name;
-    if (stays) {
+    if (is_same_server) {
       if (old[i].weight != now[j].weight) cause(now[j], "weight");
       ++i;
       ++j;
@@ -127,13 +127,13 @@ Json causes_json(const View& before, const View& after) {
 }
 
 Json ring_event_json(const View& before, const View& after) {
-  const auto had = ranges_at(*before.ring, after.address);
-  const auto has = ranges_at(*after.ring, after.address);
+  const auto ranges_before = ranges_at(*before.ring, after.address);
+  const auto ranges_after = ranges_at(*after.ring, after.address);
   return {{"version", after.ring->version()},
           {"previous", before.ring->version()},
           {"checksum", hex32(after.ring->checksum())},
-          {"gained", ranges_json(ring::difference(has, had))},
-          {"lost", ranges_json(ring::difference(had, has))},
+          {"gained", ranges_json(ring::difference(ranges_after, ranges_before))},
+          {"lost", ranges_json(ring::difference(ranges_before, ranges_after))},
           {"cause", causes_json(before, after)}};
 }
 
@@ -146,10 +146,11 @@ std::vector<PendingEvent> events_between(const View& before, const View& after, 
     body["at"] = rfc3339(now);
     pending.push_back({type, dump(body)});
   };
-  member_events(before, after, add);
-  if (const MemberCounts is = count_members(after); is.partition() != count_members(before).partition())
-    add(is.partition() ? EventType::partition_detected : EventType::partition_healed,
-        {{"faulty", is.faulty}, {"living", is.living}});
+  add_member_events(before, after, add);
+  if (const MemberCounts counts = count_members(after);
+      counts.suggests_partition() != count_members(before).suggests_partition())
+    add(counts.suggests_partition() ? EventType::partition_detected : EventType::partition_healed,
+        {{"faulty", counts.faulty}, {"living", counts.living}});
   const AppState app = after.app.state;
   if (app != before.app.state && app != AppState::none && app != AppState::starting)
     add(app == AppState::up ? EventType::app_up : EventType::app_down, app_state_json(after.app));
@@ -160,7 +161,7 @@ std::vector<PendingEvent> events_between(const View& before, const View& after, 
   return pending;
 }
 
-bool looks_the_same(const View& a, const View& b) {
+bool views_look_the_same(const View& a, const View& b) {
   return a.ring->version() == b.ring->version() && a.members == b.members &&
          a.membership_checksum == b.membership_checksum && a.phase == b.phase &&
          a.phase_reason == b.phase_reason && a.warnings == b.warnings && a.app.state == b.app.state &&

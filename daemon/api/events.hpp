@@ -33,7 +33,7 @@ struct PendingEvent {
 
 // Whether the API would show the same ring, members, phase, warnings, app and drain for both views. Ignores
 // View::measured.
-[[nodiscard]] bool looks_the_same(const View&, const View&);
+[[nodiscard]] bool views_look_the_same(const View&, const View&);
 
 struct Event {
   std::uint64_t number;  // sequence number; starts at 1 and has no gaps

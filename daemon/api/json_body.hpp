@@ -133,7 +133,7 @@ template <class AnyJson = Json>
 }
 
 // Returns a 413 response if the body is too large. `holds` tells the client what the body should contain.
-[[nodiscard]] inline std::optional<Response> oversized(const Call& call, std::string_view holds) {
+[[nodiscard]] inline std::optional<Response> refuse_if_oversized(const Call& call, std::string_view holds) {
   if (call.request.body.size() <= limits::api_body_bytes) return std::nullopt;
   return problem(Code::body_too_large, "the body is too large; it should only contain " + std::string(holds));
 }

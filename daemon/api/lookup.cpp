@@ -24,7 +24,7 @@ std::optional<std::string> key_validation_error(std::string_view key) {
 }
 
 // Returns an error response if this node cannot name an owner now.
-std::optional<Response> not_serving(const View& view, std::string_view key) {
+std::optional<Response> refusal_if_not_serving(const View& view, std::string_view key) {
   if (view.phase == Phase::joining)
     return problem(
         Code::not_joined,
@@ -62,7 +62,7 @@ Json point_json(const ring::Snapshot& ring, std::size_t position) {
 }
 
 // Lists the ring point at `position`, which owns the key, and up to two neighbours on each side.
-Json around_json(const ring::Snapshot& ring, std::size_t position) {
+Json neighbouring_points_json(const ring::Snapshot& ring, std::size_t position) {
   const std::size_t count = ring.points().size();
   const std::size_t shown = std::min<std::size_t>(count, 5);
   Json around = Json::array();
@@ -74,20 +74,20 @@ Json around_json(const ring::Snapshot& ring, std::size_t position) {
 // Walks the ring from `position` and lists the first point of each server, up to `servers` items.
 Json walk_json(const ring::Snapshot& ring, std::size_t position, std::size_t servers) {
   const std::size_t count = ring.points().size();
-  std::vector<bool> met(ring.servers().size());
+  std::vector<bool> is_listed(ring.servers().size());
   Json walk = Json::array();
   for (std::size_t i = 0; i < count && walk.size() < servers; ++i) {
     const std::size_t at = (position + i) % count;
     const MemberId id = ring.points()[at].server;
-    if (met[id.value]) continue;
-    met[id.value] = true;
+    if (is_listed[id.value]) continue;
+    is_listed[id.value] = true;
     walk.push_back(point_json(ring, at));
   }
   return walk;
 }
 
 // Lists the members that are not in the ring. Each one's status and app state show the reason.
-Json absent_json(const View& view) {
+Json members_outside_ring_json(const View& view) {
   Json absent = Json::array();
   for (const auto& member : view.members) {
     if (view.ring->find_address(member.address)) continue;
@@ -111,14 +111,14 @@ Json explain_json(const View& view, std::uint32_t hash, std::size_t n) {
   return {{"position", position},
           {"points", ring.points().size()},
           {"why", why},
-          {"around", around_json(ring, position)},
+          {"around", neighbouring_points_json(ring, position)},
           {"walk", walk_json(ring, position, std::max<std::size_t>(n, 3))},
-          {"not_in_ring", absent_json(view)},
+          {"not_in_ring", members_outside_ring_json(view)},
           {"shares", std::move(shares)}};
 }
 
 // Extracts the key from the path or the query, and validates it. The error is the response to send.
-Result<std::string, Response> key_in(const Call& call) {
+Result<std::string, Response> key_in_request(const Call& call) {
   std::optional<std::string> key;
   // "/v1/lookup/" names an empty key in the path, so ?key= is read only without the trailing '/'.
   const bool is_in_query = call.rest.empty() && !call.request.path.ends_with('/');
@@ -137,7 +137,7 @@ Result<std::string, Response> key_in(const Call& call) {
   return std::move(*key);
 }
 
-struct Batch {
+struct LookupBatch {
   std::vector<std::string> shown;  // the keys as the caller wrote them
   std::vector<std::string> keys;   // the decoded keys, which are hashed
   std::size_t n = 1;
@@ -145,7 +145,7 @@ struct Batch {
 };
 
 // Decodes and validates the item at `index` of the request's "keys" array.
-Result<std::string, Response> batch_key(const Json& item, std::size_t index, bool percent) {
+Result<std::string, Response> decode_batch_key(const Json& item, std::size_t index, bool percent) {
   const std::string where = "keys[" + std::to_string(index) + "]";
   if (!item.is_string()) return problem(Code::bad_request, where + " is not a string");
   std::string text = item.get<std::string>();
@@ -159,7 +159,7 @@ Result<std::string, Response> batch_key(const Json& item, std::size_t index, boo
   return text;
 }
 
-Result<Batch, Response> parse_batch(std::string_view text) {
+Result<LookupBatch, Response> parse_batch(std::string_view text) {
   Json body;
   if (const auto fault = read_json(text, body)) return problem(Code::bad_request, *fault);
   if (!field_of(body, "keys").is_array())
@@ -168,7 +168,7 @@ Result<Batch, Response> parse_batch(std::string_view text) {
     return problem(Code::body_too_large, std::to_string(body["keys"].size()) +
                                              " keys in one request, but the limit is " +
                                              std::to_string(limits::lookup_keys) + " keys");
-  Batch batch;
+  LookupBatch batch;
   auto n = parse_count(body.contains("n") ? dump(body["n"]) : "1", limits::lookup_many_owners);
   if (!n) return problem(Code::bad_request, n.error());
   batch.n = *n;
@@ -176,7 +176,7 @@ Result<Batch, Response> parse_batch(std::string_view text) {
     return problem(Code::bad_request, "key_encoding must be \"percent\"");
   batch.percent = body.contains("key_encoding");
   for (const Json& item : body["keys"]) {
-    auto key = batch_key(item, batch.keys.size(), batch.percent);
+    auto key = decode_batch_key(item, batch.keys.size(), batch.percent);
     if (!key) return std::move(key).error();
     batch.shown.push_back(item.get<std::string>());
     batch.keys.push_back(std::move(*key));
@@ -186,7 +186,7 @@ Result<Batch, Response> parse_batch(std::string_view text) {
 
 // Serves GET /v1/lookup/{key}?at=. `text` is the value of `at`: either how long ago, as a duration, or a
 // timestamp.
-Response past_lookup(const Call& call, const std::string& key, std::string_view text) {
+Response look_up_past_owner(const Call& call, const std::string& key, std::string_view text) {
   if (call.query.get("n") || call.query.flag("explain") || call.query.get("index"))
     return problem(Code::bad_request,
                    "n, explain and index only apply to the current ring, so they cannot be combined with the "
@@ -211,12 +211,12 @@ Response past_lookup(const Call& call, const std::string& key, std::string_view 
 
 Response lookup_page(const Call& call) {
   const View& view = call.context.view;
-  const auto key = key_in(call);
+  const auto key = key_in_request(call);
   if (!key) return key.error();
-  if (const auto at = call.query.get("at")) return past_lookup(call, *key, *at);
+  if (const auto at = call.query.get("at")) return look_up_past_owner(call, *key, *at);
   const auto n = parse_count(call.query.get("n").value_or("1"), limits::members);
   if (!n) return problem(Code::bad_request, n.error(), *key);
-  if (auto refusal = not_serving(view, *key)) return *refusal;
+  if (auto refusal = refusal_if_not_serving(view, *key)) return *refusal;
 
   const ring::Snapshot& ring = *view.ring;
   const std::uint32_t hash = ring::fingerprint32(*key);
@@ -239,18 +239,18 @@ Response lookup_page(const Call& call) {
 
 // GET /v1/owners/{key}: asks each member who owns the key, to show whether they agree.
 Response owners_page(const Call& call) {
-  const auto key = key_in(call);
+  const auto key = key_in_request(call);
   if (!key) return key.error();
-  if (auto refusal = not_serving(call.context.view, *key)) return *refusal;
+  if (auto refusal = refusal_if_not_serving(call.context.view, *key)) return *refusal;
   if (!owner_lookup_body(*key))
     return problem(Code::bad_key, "this call only supports keys that are valid UTF-8");
   return admin_command(&Admin::ask_owners, *key);
 }
 
 Response key_page(const Call& call) {
-  const auto key = key_in(call);
+  const auto key = key_in_request(call);
   if (!key) return key.error();
-  if (call.context.view.phase == Phase::joining) return *not_serving(call.context.view, *key);
+  if (call.context.view.phase == Phase::joining) return *refusal_if_not_serving(call.context.view, *key);
   return admin_command(&Admin::inspect_key, *key);
 }
 
@@ -261,7 +261,7 @@ Response lookup_many(const Call& call) {
                    "the body of a lookup is limited to " + std::to_string(limits::api_body_bytes) + " bytes");
   auto batch = parse_batch(call.request.body);
   if (!batch) return std::move(batch).error();
-  if (auto refusal = not_serving(view, {})) return *refusal;
+  if (auto refusal = refusal_if_not_serving(view, {})) return *refusal;
 
   const ring::Snapshot& ring = *view.ring;
   std::vector<std::vector<std::string>> by_server(ring.servers().size());

@@ -9,6 +9,7 @@
 namespace ringside::api {
 namespace {
 
+// Readable values for CodeRow::executed_maybe.
 constexpr bool no = false;
 constexpr bool maybe = true;
 
@@ -228,12 +229,12 @@ constexpr CodeRow table[] = {
      0},
 };
 
-constexpr bool in_order() {
+constexpr bool is_in_enum_order() {
   for (std::size_t i = 0; i < std::size(table); ++i)
     if (static_cast<std::size_t>(table[i].code) != i) return false;
   return std::size(table) == static_cast<std::size_t>(Code::internal) + 1;
 }
-static_assert(in_order());
+static_assert(is_in_enum_order());
 
 }  // namespace
 
@@ -247,34 +248,34 @@ const CodeRow* find_row(std::string_view name) noexcept {
 }
 
 std::string to_json(const Problem& problem) {
-  const CodeRow& r = row(problem.code);
+  const CodeRow& code_row = row(problem.code);
   Json body;
-  body["type"] = "urn:ringside:problem:" + std::string(r.name);
-  body["title"] = r.title;
-  body["status"] = problem.status.value_or(r.status);
-  body["code"] = r.name;
-  body["detail"] = problem.detail.empty() ? std::string(r.title) : problem.detail;
+  body["type"] = "urn:ringside:problem:" + std::string(code_row.name);
+  body["title"] = code_row.title;
+  body["status"] = problem.status.value_or(code_row.status);
+  body["code"] = code_row.name;
+  body["detail"] = problem.detail.empty() ? std::string(code_row.title) : problem.detail;
   if (!problem.key.empty()) put_key(body, problem.key);
   if (!problem.owner.empty()) body["owner"] = problem.owner;
   if (!problem.errors.empty()) body["errors"] = problem.errors;
   if (problem.attempts > 0) body["attempts"] = problem.attempts;
   body["executed"] = problem.executed_maybe() ? "maybe" : "no";
   if (!problem.request_id.empty()) body["request_id"] = problem.request_id;
-  body["remedy"] = problem.remedy.empty() ? r.remedy : problem.remedy;
+  body["remedy"] = problem.remedy.empty() ? code_row.remedy : problem.remedy;
   // A field may quote invalid UTF-8 from the client. dump() replaces such bytes instead of throwing.
   return dump(body) + "\n";
 }
 
 Response render(const Problem& problem) {
-  const CodeRow& r = row(problem.code);
-  Response response{.status = problem.status.value_or(r.status),
+  const CodeRow& code_row = row(problem.code);
+  Response response{.status = problem.status.value_or(code_row.status),
                     .content_type = "application/problem+json",
                     .body = to_json(problem),
                     .headers = problem.fields};
-  response.headers.emplace_back("Ringside-Error", r.name);
+  response.headers.emplace_back("Ringside-Error", code_row.name);
   response.headers.emplace_back("Ringside-Executed", problem.executed_maybe() ? "maybe" : "no");
   if (problem.code == Code::unauthorized) response.headers.emplace_back("WWW-Authenticate", "Bearer");
-  const int wait = problem.retry_after_s.value_or(r.retry_after_s);
+  const int wait = problem.retry_after_s.value_or(code_row.retry_after_s);
   if (wait > 0) response.headers.emplace_back("Retry-After", std::to_string(wait));
   return response;
 }

@@ -11,7 +11,7 @@ namespace ringside::api {
 namespace {
 
 // The share of the whole hash space that this many hashes make up.
-double fraction(std::uint64_t hashes) {
+double fraction_of_hash_space(std::uint64_t hashes) {
   return static_cast<double>(hashes) / static_cast<double>(ring::hash_space);
 }
 
@@ -100,15 +100,16 @@ Json plan_json(const View& view, const ring::Plan& plan) {
     moves.push_back({{"from", name(move.from)},
                      {"to", name(move.to)},
                      {"hashes", move.hashes},
-                     {"fraction", fraction(move.hashes)}});
+                     {"fraction", fraction_of_hash_space(move.hashes)}});
   }
   Json members = Json::array();
   for (const ring::Share& share : plan.shares)
-    members.push_back(
-        {{"name", share.server.name}, {"before", fraction(share.before)}, {"after", fraction(share.after)}});
+    members.push_back({{"name", share.server.name},
+                       {"before", fraction_of_hash_space(share.before)},
+                       {"after", fraction_of_hash_space(share.after)}});
   return {{"version", view.ring->version()},
           {"checksum", hex32(view.ring->checksum())},
-          {"moved", {{"hashes", moved}, {"fraction", fraction(moved)}}},
+          {"moved", {{"hashes", moved}, {"fraction", fraction_of_hash_space(moved)}}},
           {"moves", std::move(moves)},
           {"members", std::move(members)}};
 }
@@ -117,10 +118,11 @@ Json plan_json(const View& view, const ring::Plan& plan) {
 
 Response ranges_page(const Call& call) {
   const View& view = call.context.view;
-  const std::string_view asked = call.query.get("node").value_or("self");
-  const MemberView* member = asked == "self" ? member_at(view, view.address) : find_member(view, asked);
-  if (member == nullptr && asked != "self")
-    return problem(Code::unknown_node, "no member is called '" + std::string(asked) + "'");
+  const std::string_view node_name = call.query.get("node").value_or("self");
+  const MemberView* member =
+      node_name == "self" ? member_at(view, view.address) : find_member(view, node_name);
+  if (member == nullptr && node_name != "self")
+    return problem(Code::unknown_node, "no member is called '" + std::string(node_name) + "'");
   const std::string& address = member == nullptr ? view.address : member->address;
   const auto ranges = ranges_at(*view.ring, address);
   return json_response_with_index(call.context, {{"node", member == nullptr ? view.name : member->name},
@@ -128,7 +130,7 @@ Response ranges_page(const Call& call) {
                                                  {"version", view.ring->version()},
                                                  {"checksum", hex32(view.ring->checksum())},
                                                  {"hashes", ring::hashes_in(ranges)},
-                                                 {"share", fraction(ring::hashes_in(ranges))},
+                                                 {"share", fraction_of_hash_space(ring::hashes_in(ranges))},
                                                  {"ranges", ranges_json(ranges)}});
 }
 

@@ -30,7 +30,7 @@ bool has_other_weight(const ring::Server& server, const ring::Snapshot& other) {
   return same && other.server(*same).weight != server.weight;
 }
 
-std::string app_went_down(const ring::Server& server) {
+std::string app_down_cause(const ring::Server& server) {
   return "the app of " + server.name + " went down";
 }
 
@@ -38,8 +38,8 @@ std::string cause_of_arrival(const ring::Server& server, const RingHistory& hist
   for (auto change = history.changes.rbegin(); change != history.changes.rend(); ++change)
     for (const Move& last : (*change)->departures)
       if (last.server.name == server.name)
-        return last.cause == app_went_down(server) ? "the app of " + server.name + " came back"
-                                                   : server.name + " joined";
+        return last.cause == app_down_cause(server) ? "the app of " + server.name + " came back"
+                                                    : server.name + " joined";
   return server.name + " joined";
 }
 
@@ -49,7 +49,7 @@ std::string cause_of_departure(const ring::Server& server, const View& after) {
   if (member->status == ringpop::Status::faulty) return server.name + " failed";
   if (member->damped) return server.name + " was damped";
   if (member->unreachable) return server.name + " could not be reached";
-  if (member->app == MemberApp::down) return app_went_down(server);
+  if (member->app == MemberApp::down) return app_down_cause(server);
   return server.name + " left";
 }
 
@@ -58,14 +58,16 @@ std::string cause_of_departure(const ring::Server& server, const View& after) {
 class Successors {
  public:
   Successors(const View& view, std::uint32_t hash)
-      : points_each_(static_cast<std::uint32_t>(view.points)), hash_(hash) {
+      : points_per_weight_(static_cast<std::uint32_t>(view.points)), hash_(hash) {
     for (const ring::Server& server : view.ring->servers()) add(server);
   }
 
-  void add(const ring::Server& server) { all_.insert(item_of(server)); }
-  void remove(const ring::Server& server) { all_.erase(item_of(server)); }
+  void add(const ring::Server& server) { by_distance_.insert(item_of(server)); }
+  void remove(const ring::Server& server) { by_distance_.erase(item_of(server)); }
   // Returns the owner's name, or an empty string if there are no servers.
-  [[nodiscard]] std::string owner() const { return all_.empty() ? "" : std::get<2>(*all_.begin()); }
+  [[nodiscard]] std::string owner() const {
+    return by_distance_.empty() ? "" : std::get<2>(*by_distance_.begin());
+  }
 
  private:
   // Distance, address and name. Sorting by these breaks ties in the same way as the ring.
@@ -75,13 +77,13 @@ class Successors {
     const auto [distance, is_new] = distances_.try_emplace(server, ~std::uint32_t{0});
     std::vector<ring::Point> points;
     if (is_new)
-      ring::append_points(server, {}, points_each_ * static_cast<std::uint32_t>(server.weight), points);
+      ring::append_points(server, {}, points_per_weight_ * static_cast<std::uint32_t>(server.weight), points);
     for (const ring::Point& point : points) distance->second = std::min(distance->second, point.hash - hash_);
     return {distance->second, server.address, server.name};
   }
 
-  std::uint32_t points_each_, hash_;
-  std::set<Item> all_;
+  std::uint32_t points_per_weight_, hash_;
+  std::set<Item> by_distance_;
   std::map<ring::Server, std::uint32_t> distances_;  // cache, so that each server is hashed only once
 };
 
@@ -98,9 +100,9 @@ Json name_or_null(const std::string& name) {
 }
 
 // Ranks the reports of members (past_owner_report) by how many others confirm them.
-class Votes {
+class ReportRanking {
  public:
-  explicit Votes(std::span<const Json> reports) {
+  explicit ReportRanking(std::span<const Json> reports) {
     for (const Json& report : reports) {
       ++by_owner_[text_at(report, "owner")];
       by_moves_[moves_of(report)].push_back(text_at(report, "known_since"));
@@ -117,7 +119,7 @@ class Votes {
     const Moves moves = moves_of(report);
     auto same = std::ssize(by_moves_.at(moves));
     if (!moves.empty())  // members that joined after the first change can only confirm the later ones
-      same += joined_after(text_at(report["changes"][0], "at"), {moves.begin() + 1, moves.end()});
+      same += count_joined_after(text_at(report["changes"][0], "at"), {moves.begin() + 1, moves.end()});
     return std::tuple(by_owner_.at(text_at(report, "owner")), same, moves.size());
   }
 
@@ -131,7 +133,7 @@ class Votes {
     return moves;
   }
 
-  [[nodiscard]] std::ptrdiff_t joined_after(const std::string& time, const Moves& moves) const {
+  [[nodiscard]] std::ptrdiff_t count_joined_after(const std::string& time, const Moves& moves) const {
     const auto found = by_moves_.find(moves);
     return found == by_moves_.end() ? 0 : found->second.end() - std::ranges::lower_bound(found->second, time);
   }
@@ -186,22 +188,22 @@ std::string past_owner_report(const View& view, std::string_view key, WallTime a
   Successors ring(view, ring::fingerprint32(key));
   std::string owner = ring.owner();
   std::vector<Json> changes;
-  std::size_t later = 0;
+  std::size_t later_changes = 0;
   for (auto each = view.history->changes.rbegin(); each != view.history->changes.rend(); ++each) {
     const RingHistory::Change& change = **each;
     for (const Move& move : change.arrivals) ring.remove(move.server);
     for (const Move& move : change.departures) ring.add(move.server);
-    const std::string former = ring.owner();
-    if (former == owner) continue;
+    const std::string former_owner = ring.owner();
+    if (former_owner == owner) continue;
     changes.push_back({{"at", rfc3339(change.at)},
-                       {"from", name_or_null(former)},
+                       {"from", name_or_null(former_owner)},
                        {"to", name_or_null(owner)},
-                       {"cause", cause_of_move(change, former, owner)}});
+                       {"cause", cause_of_move(change, former_owner, owner)}});
     if (change.at <= at) break;
-    owner = former;
-    ++later;
+    owner = former_owner;
+    ++later_changes;
   }
-  const std::size_t more = later - std::min(later, limits::owner_changes_shown);
+  const std::size_t more = later_changes - std::min(later_changes, limits::owner_changes_shown);
   report.update(
       {{"owner", name_or_null(owner)},
        {"may_be_pinned", view.routes && routes::has_pinning_route(*view.routes)},
@@ -219,9 +221,9 @@ Response past_owner_answer(std::string_view key, WallTime at, std::span<const Me
     if (!since.empty() && (earliest.empty() || since < earliest)) earliest = since;
     if (field_of(report, "changes").is_array()) known.push_back(std::move(report));
   }
-  const Votes votes(known);
+  const ReportRanking ranking(known);
   const auto best =
-      std::ranges::max_element(known, {}, [&](const Json& report) { return votes.rank(report); });
+      std::ranges::max_element(known, {}, [&](const Json& report) { return ranking.rank(report); });
   if (best != known.end()) {
     Json body, others = Json::array();
     for (const Json& report : known)

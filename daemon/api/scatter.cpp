@@ -21,15 +21,15 @@ using ErrorText = std::string;  // an error message of one sentence; empty: succ
 
 ErrorText read_path(const Json& value, Scatter& scatter) {
   if (value.is_string()) scatter.path = value.get<std::string>();
-  const bool good = scatter.path.starts_with('/') && http::all_of(scatter.path, http::target_byte);
-  return good ? "" : R"(path must be the percent-encoded path of a request, such as "/online")";
+  const bool is_valid = scatter.path.starts_with('/') && http::all_of(scatter.path, http::target_byte);
+  return is_valid ? "" : R"(path must be the percent-encoded path of a request, such as "/online")";
 }
 
 ErrorText read_method(const Json& value, Scatter& scatter) {
   if (value.is_string()) scatter.method = value.get<std::string>();
-  const bool good = value.is_string() && http::all_of(scatter.method, http::token_byte) &&
-                    scatter.method.size() <= limits::method_bytes && scatter.method != "CONNECT";
-  return good ? "" : R"(method must be an HTTP method, such as "POST")";
+  const bool is_valid = value.is_string() && http::all_of(scatter.method, http::token_byte) &&
+                        scatter.method.size() <= limits::method_bytes && scatter.method != "CONNECT";
+  return is_valid ? "" : R"(method must be an HTTP method, such as "POST")";
 }
 
 // Whether ringside sets this header itself, in which case the client may not list it in "headers".
@@ -45,10 +45,10 @@ ErrorText read_headers(const Json& value, Scatter& scatter) {
   for (const auto& [name, text] : value.items()) {
     if (!text.is_string()) return "headers: the value of " + quote(name) + " must be a string";
     auto field = text.get<std::string>();
-    const bool good = http::all_of(name, http::token_byte) &&
-                      !http::imitates_reserved_name(std::string_view(name)) &&
-                      (field.empty() || http::all_of(field, http::value_byte));
-    if (!good) return "headers: " + quote(name) + " is not a valid HTTP header";
+    const bool is_valid = http::all_of(name, http::token_byte) &&
+                          !http::imitates_reserved_name(std::string_view(name)) &&
+                          (field.empty() || http::all_of(field, http::value_byte));
+    if (!is_valid) return "headers: " + quote(name) + " is not a valid HTTP header";
     if (is_set_by_ringside(name)) return "headers: " + name + " is set by ringside";
     scatter.headers.emplace_back(name, http::trim(field));
   }
@@ -61,7 +61,7 @@ ErrorText read_body(const Json& value, Scatter& scatter) {
   return "";
 }
 
-ErrorText read_time(const Json& value, Scatter& scatter) {
+ErrorText read_timeout(const Json& value, Scatter& scatter) {
   const auto time = parse_duration(value.is_string() ? value.get<std::string>() : "");
   if (!time || *time <= Millis::zero()) return R"(timeout must be a duration, such as "5s")";
   scatter.timeout = std::min(*time, Millis(limits::timeout_max));
@@ -120,7 +120,7 @@ ErrorText read_scatter_field(const std::string& name, const Json& value, Scatter
   if (name == "method") return read_method(value, scatter);
   if (name == "headers") return read_headers(value, scatter);
   if (name == "body") return read_body(value, scatter);
-  if (name == "timeout") return read_time(value, scatter);
+  if (name == "timeout") return read_timeout(value, scatter);
   if (name == "min_coverage") return read_min_coverage(value, scatter);
   if (name == "keys" || name == "key_encoding" || name == "label") return "";  // read_targets() reads them
   return quote(name) +
@@ -130,7 +130,7 @@ ErrorText read_scatter_field(const std::string& name, const Json& value, Scatter
 
 // --- the JSON lines of the response
 
-Json line_of(const Asked& asked) {
+Json target_json(const Asked& asked) {
   Json line = Json::object();
   if (!asked.member.empty()) line["member"] = asked.member;
   if (!asked.key.empty()) put_key(line, asked.key);
@@ -191,7 +191,7 @@ bool is_text(std::string_view content_type, std::string_view first_bytes) {
 ScatterLineWriter::ScatterLineWriter(const Asked& asked, int status, std::string_view content_type, Form form,
                                      std::string& out)
     : form_(form) {
-  Json line = line_of(asked);
+  Json line = target_json(asked);
   line["status"] = status;
   if (!content_type.empty()) line["type"] = content_type;
   const std::string head = dump(line);
@@ -200,8 +200,8 @@ ScatterLineWriter::ScatterLineWriter(const Asked& asked, int status, std::string
 
 void ScatterLineWriter::add(std::string_view piece, std::string& out) {
   pending_ += piece;
-  const std::size_t later = form_ == Form::text ? bytes_of_cut_character(pending_) : pending_.size() % 3;
-  const std::size_t now = pending_.size() - later;
+  const std::size_t held_bytes = form_ == Form::text ? bytes_of_cut_character(pending_) : pending_.size() % 3;
+  const std::size_t now = pending_.size() - held_bytes;
   write(std::string_view(pending_).substr(0, now), out);
   pending_.erase(0, now);
 }
@@ -222,7 +222,7 @@ void ScatterLineWriter::write(std::string_view bytes, std::string& out) const {
 }
 
 std::string failure_line(const Asked& asked, std::string_view code, std::string_view problem) {
-  Json line = line_of(asked);
+  Json line = target_json(asked);
   line["error"] = code;
   const Json document = parse_json(problem);
   if (document.contains("detail")) line["detail"] = document["detail"];

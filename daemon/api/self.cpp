@@ -29,7 +29,7 @@ std::string read_labels(const Json& labels, SelfPatch& patch) {
     if (!value.is_string()) return "label '" + key + "' must be a string, or null to remove it";
     auto text = value.get<std::string>();
     if (key.find('=') != std::string::npos) return "label '" + key + "': the name cannot contain =";
-    if (auto wrong = config::check_label(key + "=" + text); !wrong.empty()) return wrong;
+    if (auto error_text = config::check_label(key + "=" + text); !error_text.empty()) return error_text;
     patch.labels.emplace_back(key, std::move(text));
   }
   return "";
@@ -78,18 +78,20 @@ std::string read_overrides(const Json& body, AppOverrides& overrides) {
         return "id must be a string of at most " + std::to_string(limits::name_bytes) + " bytes";
     } else if (name == "health") {
       if (!value.is_object()) return R"(health must look like {"path": "/health", "interval": "2s"})";
-      for (const auto& [part, of_it] : value.items())
-        if (auto wrong = read_field(health_fields, "app.health.", part, of_it, overrides); !wrong.empty())
-          return "health: " + wrong;
-    } else if (auto wrong = read_field(app_fields, "app.", name, value, overrides); !wrong.empty()) {
-      return wrong;
+      for (const auto& [part, field_value] : value.items())
+        if (auto error_text = read_field(health_fields, "app.health.", part, field_value, overrides);
+            !error_text.empty())
+          return "health: " + error_text;
+    } else if (auto error_text = read_field(app_fields, "app.", name, value, overrides);
+               !error_text.empty()) {
+      return error_text;
     }
   }
   if (text_at(body, "address").empty()) return "address is required; to remove the app, use DELETE /v1/app";
   return "";
 }
 
-Json change_list(std::span<const SettingChange> changes) {
+Json changes_json(std::span<const SettingChange> changes) {
   Json all = Json::array();
   for (const SettingChange& change : changes)
     all.push_back(
@@ -104,17 +106,17 @@ Json change_list(std::span<const SettingChange> changes) {
 // The body is a merge patch (RFC 7396): omitted fields are unchanged, and null removes a value. The control
 // thread applies the patch to the current values, so that two concurrent patches both take effect.
 Response patch_self(const Call& call) {
-  if (auto refusal = oversized(call, "a few labels")) return *refusal;
+  if (auto refusal = refuse_if_oversized(call, "a few labels")) return *refusal;
   const Json body = parse_json(call.request.body);
   if (!body.is_object())
     return problem(Code::bad_request, R"(the body must look like {"labels": {"zone": "eu"}, "weight": 2})");
   SelfPatch patch;
   for (const auto& [key, value] : body.items()) {
-    const std::string wrong = key == "labels" ? read_labels(value, patch)
-                              : key == "weight"
-                                  ? read_weight(value, patch)
-                                  : "'" + key + "' cannot be changed; only labels and weight can";
-    if (!wrong.empty()) return problem(Code::bad_setting, wrong);
+    const std::string error_text = key == "labels" ? read_labels(value, patch)
+                                   : key == "weight"
+                                       ? read_weight(value, patch)
+                                       : "'" + key + "' cannot be changed; only labels and weight can";
+    if (!error_text.empty()) return problem(Code::bad_setting, error_text);
   }
   return admin_command(&Admin::change_self, patch);
 }
@@ -151,13 +153,14 @@ Result<LabelsAndWeight, Response> patched(const View& view, const LabelsAndWeigh
 // --- the app
 
 Response register_app(const Call& call) {
-  if (auto refusal = oversized(call, "the app's address and health check settings")) return *refusal;
+  if (auto refusal = refuse_if_oversized(call, "the app's address and health check settings"))
+    return *refusal;
   const Json body = parse_json(call.request.body);
   if (!body.is_object())
     return problem(Code::bad_request, R"(the body must look like {"address": "127.0.0.1:5000"})");
   AppOverrides overrides;
-  if (auto wrong = read_overrides(body, overrides); !wrong.empty())
-    return problem(Code::bad_request, std::move(wrong));
+  if (auto error_text = read_overrides(body, overrides); !error_text.empty())
+    return problem(Code::bad_request, std::move(error_text));
   return admin_command(&Admin::register_app, overrides);
 }
 
@@ -180,7 +183,7 @@ Response reload_config(const Call&) {
 }
 
 Response set_log_level(const Call& call) {
-  if (auto refusal = oversized(call, "the log level")) return *refusal;
+  if (auto refusal = refuse_if_oversized(call, "the log level")) return *refusal;
   const auto word = only_text(parse_json(call.request.body), "level");
   if (!word) return problem(Code::bad_request, R"(the body must look like {"level": "debug"})");
   const auto level = obs::parse_level(*word);
@@ -192,7 +195,7 @@ Response set_log_level(const Call& call) {
 
 Response reloaded_answer(std::span<const SettingChange> applied,
                          std::span<const SettingChange> needs_restart) {
-  return json_response({{"applied", change_list(applied)}, {"needs_restart", change_list(needs_restart)}});
+  return json_response({{"applied", changes_json(applied)}, {"needs_restart", changes_json(needs_restart)}});
 }
 
 Response not_reloaded_answer(std::vector<std::string> errors) {

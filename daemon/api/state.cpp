@@ -15,7 +15,7 @@ using ringpop::statuses;
 
 // The filter of GET /v1/members. A member must have one of the statuses (?status=alive&status=suspect) and
 // pass all label tests (?label=zone==eu&label=tier!=gold).
-struct Filter {
+struct MemberFilter {
   struct LabelTest {
     std::string key, value;
     bool equal;
@@ -23,7 +23,7 @@ struct Filter {
   std::vector<std::string_view> status;
   std::vector<LabelTest> labels;
 
-  [[nodiscard]] bool takes(const MemberView& member) const {
+  [[nodiscard]] bool matches(const MemberView& member) const {
     if (!status.empty() && std::ranges::find(status, to_string(shown_status(member))) == status.end())
       return false;
     return std::ranges::all_of(labels, [&](const LabelTest& test) {
@@ -34,8 +34,8 @@ struct Filter {
   }
 };
 
-Result<Filter, std::string> parse_filter(const Query& query) {
-  Filter filter;
+Result<MemberFilter, std::string> parse_filter(const Query& query) {
+  MemberFilter filter;
   for (const std::string_view status : query.all("status")) {
     if (std::ranges::none_of(statuses, [&](ringpop::Status s) { return to_string(s) == status; }))
       return "status must be one of alive, suspect, faulty, leave, tombstone, not '" + std::string(status) +
@@ -52,7 +52,7 @@ Result<Filter, std::string> parse_filter(const Query& query) {
   return filter;
 }
 
-Json counts_json(const View& view) {
+Json status_counts_json(const View& view) {
   Json counts = Json::object();
   for (const ringpop::Status status : statuses)
     counts[std::string(to_string(status))] =
@@ -147,7 +147,7 @@ Response members_page(const Call& call) {
   if (!filter) return problem(Code::bad_request, filter.error());
   Json members = Json::array();
   for (const MemberView& member : view.members)
-    if (filter->takes(member)) members.push_back(member_json(view, member));
+    if (filter->matches(member)) members.push_back(member_json(view, member));
   return json_response_with_index(call.context, {{"version", view.index},
                                                  {"checksum", hex32(view.membership_checksum)},
                                                  {"members", std::move(members)}});
@@ -197,7 +197,8 @@ Response self_answer(const Context& context) {
                   {"checksum", hex32(view.ring->checksum())},
                   {"members", view.ring->servers().size()},
                   {"points", view.points}};
-  body["membership"] = {{"checksum", hex32(view.membership_checksum)}, {"by_status", counts_json(view)}};
+  body["membership"] = {{"checksum", hex32(view.membership_checksum)},
+                        {"by_status", status_counts_json(view)}};
   body["local_health"] = {{"score", view.local_health}, {"max", view.local_health_max}};
   if (view.settings) {
     body["config_digest"] = view.settings->digest;

@@ -7,7 +7,7 @@
 namespace ringside::api {
 namespace {
 
-std::string page_after(std::string_view key, std::string_view prefix, int limit) {
+std::string next_page_url(std::string_view key, std::string_view prefix, int limit) {
   return "/v1/state?prefix=" + http::percent_encode(prefix) + "&limit=" + std::to_string(limit) +
          "&after=" + http::percent_encode(key);
 }
@@ -29,7 +29,7 @@ std::string state_keys(const store::Page<store::ListedKey>& page, std::string_vi
     if (row.value) put_bytes(each, "value", row.value->bytes());
   }
   Json body{{"keys", std::move(keys)}};
-  if (page.last) body["next"] = page_after(page.last->key, prefix, limit).append(flags);
+  if (page.last) body["next"] = next_page_url(page.last->key, prefix, limit).append(flags);
   return dump(body) + "\n";
 }
 
@@ -38,7 +38,7 @@ std::string keys_with_stored_responses(const store::Page<std::string>& page, std
   Json keys = Json::array();
   for (const std::string& key : page.items) put_key(keys.emplace_back(), key);
   Json body{{"answered", std::move(keys)}};
-  if (page.last) body["next"] = page_after(*page.last, prefix, limit) + "&answered=true";
+  if (page.last) body["next"] = next_page_url(*page.last, prefix, limit) + "&answered=true";
   return dump(body) + "\n";
 }
 

@@ -32,7 +32,7 @@ Json owners_json(const View& view, const Stats& stats) {
   return owners;
 }
 
-Json keys_json(const View& view, const Stats& stats) {
+Json hot_keys_json(const View& view, const Stats& stats) {
   std::vector<HotKey> keys = stats.hot_keys;
   stable_sort(keys, [](const HotKey& a, const HotKey& b) { return a.count > b.count; });
   keys.resize(std::min(keys.size(), limits::hot_keys));
@@ -96,7 +96,7 @@ Response stats_page(const Call& call) {
   const View& view = call.context.view;
   return json_response({{"node", view.name},
                         {"owners", owners_json(view, *call.context.stats)},
-                        {"hot_keys", keys_json(view, *call.context.stats)},
+                        {"hot_keys", hot_keys_json(view, *call.context.stats)},
                         {"requests_sampled", call.context.stats->counted},
                         {"sampled_one_in", limits::hot_key_sample},
                         {"slow_keys", slow_keys_json(view, call.context.stats->key_loads)},
@@ -106,7 +106,7 @@ Response stats_page(const Call& call) {
 std::string report(const Context& context, const Stats& stats) {
   return dump({{"self", parse_json(self_answer(context).body)},
                {"traffic", traffic_json(context.metrics)},
-               {"hot_keys", keys_json(context.view, stats)},
+               {"hot_keys", hot_keys_json(context.view, stats)},
                {"requests_sampled", stats.counted},
                {"slow_keys", slow_keys_json(context.view, stats.key_loads)},
                {"longest_wait_ms", longest_wait_ms(stats.key_loads)}});
@@ -118,9 +118,9 @@ Response cluster_answer(const View& view, std::span<const MemberReport> reports)
   for (const MemberView& member : view.members) {
     Json row = member_json(view, member);
     const auto found = std::ranges::find(reports, member.address, &MemberReport::address);
-    Json own = found != reports.end() && found->report ? parse_json(*found->report) : Json();
-    if (own.is_object()) answers.push_back({{"slow_keys", field_of(own, "slow_keys")}});
-    row["report"] = own.is_object() ? std::move(own) : Json();
+    Json member_report = found != reports.end() && found->report ? parse_json(*found->report) : Json();
+    if (member_report.is_object()) answers.push_back({{"slow_keys", field_of(member_report, "slow_keys")}});
+    row["report"] = member_report.is_object() ? std::move(member_report) : Json();
     members.push_back(std::move(row));
   }
   return json_response({{"node", view.name},

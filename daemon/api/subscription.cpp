@@ -23,8 +23,8 @@ std::string seconds(WallTime now) {
 }
 
 // Builds the webhook post for one event. `data` is already JSON, so it is inserted without escaping.
-WebhookQueue::Post post_of(const View& view, std::uint64_t number, std::string_view type,
-                           const std::string& data) {
+WebhookQueue::Post make_post(const View& view, std::uint64_t number, std::string_view type,
+                             const std::string& data) {
   const std::string id = event_id(view, number);
   return {id, type,
           R"({"id":")" + id + R"(","type":")" + std::string(type) + R"(","node":)" + Json(view.name).dump() +
@@ -34,32 +34,32 @@ WebhookQueue::Post post_of(const View& view, std::uint64_t number, std::string_v
 }  // namespace
 
 Subscription::Subscription(EventFilter filter, const View& view, std::string_view last_id)
-    : filter_(filter), reason_(last_id.empty() ? reason_start : reason_unknown) {
+    : filter_(filter), reset_reason_(last_id.empty() ? reason_start : reason_unknown) {
   const auto number = event_number(view, last_id);
-  if (number && *number <= view.events->last()) seen_ = *number;
+  if (number && *number <= view.events->last()) last_handled_ = *number;
 }
 
 Subscription Subscription::from_the_oldest(EventFilter filter, const View& view) {
   Subscription all(filter, view, {});
-  all.seen_ = view.events->last() - view.events->kept().size();
+  all.last_handled_ = view.events->last() - view.events->kept().size();
   return all;
 }
 
 Subscription::Piece Subscription::next(const View& view, WallTime now, std::size_t room) {
   Piece piece;
-  if (seen_ && !view.events->after(*seen_)) {
-    seen_.reset();
-    reason_ = reason_too_old;
+  if (last_handled_ && !view.events->after(*last_handled_)) {
+    last_handled_.reset();
+    reset_reason_ = reason_too_old;
   }
-  if (!seen_) {
-    seen_ = view.events->last();
-    piece.reset = reason_ != reason_start;
-    piece.text += event_text(event_id(view, *seen_), "reset", state_json(view, reason_, now));
+  if (!last_handled_) {
+    last_handled_ = view.events->last();
+    piece.reset = reset_reason_ != reason_start;
+    piece.text += event_text(event_id(view, *last_handled_), "reset", state_json(view, reset_reason_, now));
   }
-  const auto waiting = *view.events->after(*seen_);
+  const auto waiting = *view.events->after(*last_handled_);
   for (const EventPtr& event : waiting) {
     if (piece.text.size() >= room) break;
-    seen_ = event->number;
+    last_handled_ = event->number;
     if (filter_.takes(event->type))
       piece.text += event_text(event_id(view, event->number), to_string(event->type), event->data);
   }
@@ -67,7 +67,7 @@ Subscription::Piece Subscription::next(const View& view, WallTime now, std::size
 }
 
 std::string Subscription::comment(const View& view) const {
-  return seen_ ? ":\nid: " + event_id(view, *seen_) + "\n\n" : ":\n\n";
+  return last_handled_ ? ":\nid: " + event_id(view, *last_handled_) + "\n\n" : ":\n\n";
 }
 
 Response events_page(const Call& call) {
@@ -102,18 +102,19 @@ Response events_page(const Call& call) {
 }
 
 std::optional<WebhookQueue::Post> WebhookQueue::next(const View& view, WallTime now) {
-  const auto waiting = seen_ ? view.events->after(*seen_) : std::nullopt;
+  const auto waiting = last_handled_ ? view.events->after(*last_handled_) : std::nullopt;
   if (!waiting) {
     in_flight_ = view.events->last();
-    Post post =
-        post_of(view, *in_flight_, "reset", state_json(view, seen_ ? reason_too_old : reason_start, now));
-    post.missed = seen_.has_value();
+    Post post = make_post(view, *in_flight_, "reset",
+                          state_json(view, last_handled_ ? reason_too_old : reason_start, now));
+    post.missed = last_handled_.has_value();
     return post;
   }
   for (const EventPtr& event : *waiting) {
     in_flight_ = event->number;
-    if (filter_.takes(event->type)) return post_of(view, event->number, to_string(event->type), event->data);
-    seen_ = event->number;
+    if (filter_.takes(event->type))
+      return make_post(view, event->number, to_string(event->type), event->data);
+    last_handled_ = event->number;
   }
   return std::nullopt;
 }

@@ -35,8 +35,9 @@ class Subscription {
 
  private:
   EventFilter filter_;
-  std::optional<std::uint64_t> seen_;  // number of the last event handled; nullopt: send the full state
-  std::string_view reason_;            // the "reason" field of the next full state ("reset" event)
+  std::optional<std::uint64_t>
+      last_handled_;               // number of the last event handled; nullopt: send the full state
+  std::string_view reset_reason_;  // the "reason" field of the next full state ("reset" event)
 };
 
 // Selects what to POST next to one webhook (events.webhooks): first the full state, then each matching event
@@ -56,11 +57,12 @@ class WebhookQueue {
   // called.
   [[nodiscard]] std::optional<Post> next(const View&, WallTime now);
   // Marks the post from next() as delivered or abandoned.
-  void done() { seen_ = in_flight_; }
+  void done() { last_handled_ = in_flight_; }
 
  private:
   EventFilter filter_;
-  std::optional<std::uint64_t> seen_;       // number of the last event handled; nullopt: send the full state
+  std::optional<std::uint64_t>
+      last_handled_;                        // number of the last event handled; nullopt: send the full state
   std::optional<std::uint64_t> in_flight_;  // event number of the post that next() returned last
 };
 

@@ -1,6 +1,7 @@
 // Lookup functions for a view and its ring, and the display names of the enums in view.hpp.
 //
-// A view is an immutable snapshot of the ring, the members and this node's state.
+// A view is an immutable snapshot of the ring, the members and this node's state. A pinned key stays on the
+// member that is serving it (its holder), even if the ring assigns it to another.
 #include "daemon/api/view.hpp"
 
 #include <algorithm>
@@ -40,8 +41,8 @@ bool has_drained(const DrainView& drain) noexcept {
 }
 
 ringpop::Status shown_status(const MemberView& member) noexcept {
-  const bool lives = member.app != MemberApp::unknown && !member.silent;
-  return member.status == ringpop::Status::leave && lives ? ringpop::Status::alive : member.status;
+  const bool is_alive = member.app != MemberApp::unknown && !member.silent;
+  return member.status == ringpop::Status::leave && is_alive ? ringpop::Status::alive : member.status;
 }
 
 const MemberView* ringpop_member(const View& view) noexcept {
@@ -115,9 +116,9 @@ bool still_serves(const View& view, const MemberView& member) noexcept {
       app.state == AppState::down || (app.state == AppState::starting && !app.reason.empty());
   if (member.self && view.gives_way) return false;
   if (member.self) return !has_drained(view.drain) && !(app.required && is_missing) && !view.store_differs;
-  const bool leaves = member.status == ringpop::Status::leave && !member.silent &&
-                      (member.app == MemberApp::up || member.app == MemberApp::unknown);
-  return reachable(member.status) || leaves;
+  const bool is_leaving = member.status == ringpop::Status::leave && !member.silent &&
+                          (member.app == MemberApp::up || member.app == MemberApp::unknown);
+  return reachable(member.status) || is_leaving;
 }
 
 bool is_serving_holder(const View& view, std::string_view name) noexcept {
@@ -126,8 +127,9 @@ bool is_serving_holder(const View& view, std::string_view name) noexcept {
 }
 
 bool is_running_peer(const MemberView& member) noexcept {
-  const bool lives = reachable(member.status) || (member.status == ringpop::Status::leave && !member.silent);
-  return lives && !member.self && !is_ringpop(member.kind);
+  const bool is_alive =
+      reachable(member.status) || (member.status == ringpop::Status::leave && !member.silent);
+  return is_alive && !member.self && !is_ringpop(member.kind);
 }
 
 bool may_use_keys(const MemberView& member) noexcept {

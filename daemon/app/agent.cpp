@@ -66,7 +66,7 @@ std::string status_line(const api::View& view) {
 }
 
 // Returns the store's location. `state.store: file` means one file for this cluster's nodes on this machine.
-std::string store_of(const config::Config& config, const config::Environment& environment) {
+std::string store_location(const config::Config& config, const config::Environment& environment) {
   if (config.state.store != "file") return config.state.store;
   const auto folder = run::group_folder(environment, config.cluster);
   return "file:" + (folder ? *folder : "/var/lib/ringside/" + config.cluster) + "/state.db";
@@ -81,8 +81,8 @@ void raise_descriptor_limit() {
 }
 
 // Opens a listener for each address and appends it to `into`. The error is one sentence.
-Result<void, std::string> open_all(const std::vector<std::string>& addresses, std::string_view option,
-                                   std::vector<net::ListeningSocket>& into) {
+Result<void, std::string> open_listeners(const std::vector<std::string>& addresses, std::string_view option,
+                                         std::vector<net::ListeningSocket>& into) {
   for (const auto& text : addresses) {
     auto listener = net::ListeningSocket::open(*parse_http_address(text), option);
     if (!listener) return std::move(listener).error();
@@ -91,16 +91,17 @@ Result<void, std::string> open_all(const std::vector<std::string>& addresses, st
   return {};
 }
 
-std::string addresses(const std::vector<net::ListeningSocket>& listeners) {
+std::string addresses_text(const std::vector<net::ListeningSocket>& listeners) {
   return joined(listeners, ",", [](const auto& listener) { return listener.address().to_string(); });
 }
 
 class Agent final : public Daemon, public control::Workers, public worker::Control, public ConfigUser {
  public:
-  Agent(boost::asio::io_context& io, ProcessContext around, config::Loaded loaded)
+  Agent(boost::asio::io_context& io, ProcessContext process_context, config::Loaded loaded)
       : io_(io),
-        around_(std::move(around)),
-        settings_(io_, {around_.arguments, around_.environment, around_.read_file}, std::move(loaded), *this),
+        process_(std::move(process_context)),
+        settings_(io_, {process_.arguments, process_.environment, process_.read_file}, std::move(loaded),
+                  *this),
         config_(settings_.in_force()),
         service_manager_(io_) {
     for (std::size_t i = 0; i < worker_count(config_); ++i)
@@ -123,7 +124,7 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
   Result<void, std::string> open() {
     if (const auto& folder = config_.node.data_dir; !folder.empty())
       if (auto opened = data_folder_.open(folder); !opened) return opened;
-    if (auto read = settings_.open_secrets(around_.config_file); !read) return read;
+    if (auto read = settings_.open_secrets(process_.config_file); !read) return read;
     if (config_.security.insecure) {
       metrics_.control.insecure.set(1);
       obs::log(obs::Level::warn, "insecure",
@@ -132,7 +133,7 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
                 {"remedy", "set security.cluster_key_file and security.api_token_file"}});
     }
     if (auto opened = open_urings(); !opened) return opened;
-    if (auto opened = open_state(); !opened) return opened;
+    if (auto opened = open_store(); !opened) return opened;
     const auto& listen = config_.listen;
     for (const auto& [listed, option, into] :
          {std::tuple(&listen.api, "listen.api, --listen-api", &api_listeners_),
@@ -140,10 +141,10 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
           std::tuple(&listen.tchannel, "listen.tchannel, --listen-tchannel", &tchannel_listeners_),
           std::tuple(&listen.telemetry, "listen.telemetry, --listen-telemetry", &telemetry_listeners_),
           std::tuple(&listen.dapr, "listen.dapr, --listen-dapr", &dapr_listeners_)})
-      if (auto opened = open_all(*listed, option, *into); !opened) return opened;
+      if (auto opened = open_listeners(*listed, option, *into); !opened) return opened;
     auto peer = control_->listen();
     if (!peer) return std::move(peer).error();
-    exporter_ = control::SpanExporter::start(around_.environment, config_.node.name, metrics_.control);
+    exporter_ = control::SpanExporter::start(process_.environment, config_.node.name, metrics_.control);
     if (exporter_) shared_->spans = &exporter_->queue();
     std::vector<std::string> names;
     for (const auto& listener : api_listeners_) names.push_back(listener.address().to_string());
@@ -159,11 +160,11 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
                 {"remedy", "list the host names instead of *"}});
     obs::log(obs::Level::info, "agent_listening",
              {{"node", config_.node.name},
-              {"api", addresses(api_listeners_)},
-              {"ingress", addresses(ingress_listeners_)},
-              {"tchannel", addresses(tchannel_listeners_)},
-              {"telemetry", addresses(telemetry_listeners_)},
-              {"dapr", addresses(dapr_listeners_)},
+              {"api", addresses_text(api_listeners_)},
+              {"ingress", addresses_text(ingress_listeners_)},
+              {"tchannel", addresses_text(tchannel_listeners_)},
+              {"telemetry", addresses_text(telemetry_listeners_)},
+              {"dapr", addresses_text(dapr_listeners_)},
               {"peer", peer->to_string()},
               {"app", config_.app.address},
               {"workers", std::uint64_t{metrics_.workers.size()}},
@@ -172,6 +173,7 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
     return {};
   }
 
+  // Returns false if the member could not start or join.
   bool serve() override {
     if (const auto opened = open(); !opened) {
       obs::log(obs::Level::error, "cannot_start", {{"cause", opened.error()}});
@@ -185,7 +187,7 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
     shared_->key_service.scan(keys::Table::List::in_use,
                               [&](auto&, auto& key) { lost += key.has_unstored(); });
     if (lost > 0) obs::log(obs::Level::warn, "unconfirmed_changes_dropped", {{"keys", lost}});
-    return !gave_up_;
+    return !failed_to_join_;
   }
 
  private:
@@ -211,10 +213,10 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
     return {};
   }
 
-  Result<void, std::string> open_state() {
+  Result<void, std::string> open_store() {
     if (config_.state.store.empty()) return {};
     const store::Options options{.schema = &schema(),
-                                 .where = store_of(config_, around_.environment),
+                                 .where = store_location(config_, process_.environment),
                                  .app = config_.app.id,
                                  .fsync = config_.state.fsync,
                                  .password = store_password_};
@@ -226,12 +228,13 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
       control_->set_store(report.id, report.trouble, report.lacks_connections, std::move(warnings));
     };
     return shared_->store
-        .emplace(shared_->key_service, around_.connect_store(options), metrics_.state, on_health)
+        .emplace(shared_->key_service, process_.connect_store(options), metrics_.state, on_health)
         .start();
   }
 
   // --- control::Workers
 
+  // Hands a new view to the workers, and starts them with the first one.
   void publish(api::ViewPtr view) override {
     service_manager_.status(status_line(*view));
 #if RINGSIDE_DAPR
@@ -239,25 +242,29 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
 #endif
     // Drop all pins when can_pin_keys() turns false, because other members may take those keys over. Do so
     // again when it turns true, because a worker with an outdated view may have pinned a key in the meantime.
-    if (std::exchange(can_hold_keys_, api::can_pin_keys(*view)) != api::can_pin_keys(*view))
+    if (std::exchange(can_pin_keys_, api::can_pin_keys(*view)) != api::can_pin_keys(*view))
       shared_->key_service.scan_pins([](const std::string&, ownership::Pin& pin) { pin.give_up(); });
     if (workers_.empty()) return start_workers(view);
     for (auto& worker : workers_) worker->set_view(view);
   }
+  // The adopt functions hand an accepted connection to a worker. `first_bytes` has already been read from it.
   void adopt_http2(int fd, std::string first_bytes) override {
     next_worker().adopt_http2(fd, std::move(first_bytes));
   }
+  // Takes a connection on which another member sends TChannel calls.
   void adopt_calls(int fd, std::string first_bytes) override {
     next_worker().adopt_tchannel(fd, std::move(first_bytes));
   }
   void adopt_tls(int fd, std::string first_bytes, std::string remote) override {
     next_worker().adopt_tls(fd, std::move(first_bytes), std::move(remote));
   }
+  // Serves a request that a ringpop-node member has forwarded.
   void serve_proxied(net::ProxiedRequest request) override {
     next_worker().serve_proxied(std::move(request));
   }
-  void relay(net::TunnelUpdate news) override {
-    workers_[news.connection % workers_.size()]->relay(std::move(news));
+  // Gives a worker the calls for the app that arrived on a Ringpop peer's gossip connection.
+  void relay(net::TunnelUpdate update) override {
+    workers_[update.connection % workers_.size()]->pass_tunnel_update(std::move(update));
   }
   void gather_served_keys(ServedKeys answer) override {
     keys::KeyService& service = shared_->key_service;
@@ -273,6 +280,7 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
       answer(encoded, complete);
     });
   }
+  // Calls `done` once all workers have received the latest view.
   void after_view(std::function<void()> done) override { after_all_workers(0, std::move(done)); }
   std::string_view owner_of(const api::View& view, std::string_view key) const override {
 #if RINGSIDE_DAPR
@@ -282,6 +290,7 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
     const auto id = view.ring->owner(key);
     return id ? std::string_view(view.ring->server(*id).address) : "";
   }
+  // Collects the statistics and open requests of a single key from all workers.
   void inquire(api::KeyInquiry inquiry,
                std::function<void(std::shared_ptr<const api::Stats>)> answer) override {
     auto sum = std::make_shared<api::Stats>();
@@ -300,6 +309,7 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
   [[nodiscard]] bool features_delay_exit() const override {
     return std::ranges::any_of(shared_->features, &worker::FeatureNode::delays_exit);
   }
+  // Unpins keys that this member has lost to another member.
   void give_up_keys(const std::vector<std::string>& keys) override {
     for (const std::string& key : keys) shared_->key_service.use_pin(key, &ownership::Pin::give_up);
     for (auto& worker : workers_) worker->end_moved();
@@ -311,9 +321,11 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
     return std::make_unique<dapr::ActorTypes>(io, app, std::move(changed));
   }
 #endif
+  // Called when a drain times out. Aborts the requests in flight at the app, or all requests if `all` is set.
   void cut(bool all) override {
     for (auto& worker : workers_) worker->cut(all);
   }
+  // Stops accepting new work, and calls `done` when no connection is left.
   void depart(std::function<void()> done) override {
     busy_workers_ = workers_.size();
     for (auto* listeners : {&api_listeners_, &ingress_listeners_, &tchannel_listeners_, &telemetry_listeners_,
@@ -329,14 +341,18 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
 
   // --- worker::Control; these functions are called on the workers' threads
 
+  // Runs an admin command from the API.
   void run(api::Command command, api::Reply reply) override {
     control_->run(std::move(command), std::move(reply));
   }
+  // Sends a request to a ringpop-node member.
   void proxy(net::ProxyCall call) override { control_->call_proxy(std::move(call)); }
+  // Handles a TChannel call to this node itself.
   void receive(net::IncomingCall call) override { control_->receive(std::move(call)); }
   void adopt_gossip(net::Stream::Released connection, std::string remote) override {
     control_->adopt_gossip(std::move(connection), std::move(remote));
   }
+  // Tells the key's owner that the key is pinned to this node.
   void announce(std::string key, std::function<void(ownership::Announced)> done) override {
     control_->announce(std::move(key), std::move(done));
   }
@@ -363,6 +379,7 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
     for (auto& worker : workers_)
       worker->set_security({secrets.peers, secrets.clients, secrets.tokens, secrets.app_token});
   }
+  // Publishes the configuration in force to the control plane.
   void show_config(const config::Config& in_force) override {
     if (routes::have_sessions(in_force.routes)) metrics_.sessions.enable();
     if (const std::string cause = config::routes_without_listener(in_force); !cause.empty())
@@ -401,7 +418,7 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
   // Calls `done` on the control thread once all workers from `index` on have run the tasks posted so far.
   void after_all_workers(std::size_t index, std::function<void()> done) {
     if (index == workers_.size()) return boost::asio::post(io_, std::move(done));
-    workers_[index]->after_all(
+    workers_[index]->after_pending_work(
         [this, index, done = std::move(done)]() mutable { after_all_workers(index + 1, std::move(done)); });
   }
   // --- signals and shutdown
@@ -414,18 +431,19 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
   // A second SIGTERM has no effect, because drain.timeout already limits the time to leave. A second SIGINT
   // (Ctrl-C) stops waiting for requests in flight, and so does SIGQUIT.
   void leave(int signal_number) {
-    const bool again =
+    const bool is_hurried =
         signal_number == SIGQUIT || (signal_number == SIGINT && std::exchange(interrupted_, true));
     const char* const event = std::exchange(told_to_leave_, true) ? "still_leaving" : "told_to_leave";
-    obs::log(obs::Level::info, again ? "cut_short" : event, {{"signal", signal_number}});
+    obs::log(obs::Level::info, is_hurried ? "cut_short" : event, {{"signal", signal_number}});
     service_manager_.stopping();
     control_->leave(config_.drain.timeout);
-    if (again) control_->hurry();
+    if (is_hurried) control_->hurry();
   }
 
+  // Stops the event loop. `error` says why the member gave up joining; empty: it has left normally.
   void end(const std::string& error) {
-    gave_up_ = !error.empty();
-    if (gave_up_)
+    failed_to_join_ = !error.empty();
+    if (failed_to_join_)
       obs::log(
           obs::Level::error, "gave_up",
           {{"cause", error},
@@ -436,7 +454,7 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
   }
 
   boost::asio::io_context& io_;
-  const ProcessContext around_;
+  const ProcessContext process_;
   RunningConfig settings_;
   const config::Config config_;  // a copy from startup; constant because all threads read it
   ServiceManager service_manager_;
@@ -454,29 +472,30 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
   std::vector<std::unique_ptr<net::Uring>> urings_;  // handed to the workers when they start
   std::vector<std::unique_ptr<worker::Worker>> workers_;
   std::size_t next_worker_ = 0, busy_workers_ = 0;
-  bool can_hold_keys_ = false;  // api::can_pin_keys() of the last view
-  bool told_to_leave_ = false, interrupted_ = false, gave_up_ = false;
+  bool can_pin_keys_ = false;  // api::can_pin_keys() of the last view
+  bool told_to_leave_ = false, interrupted_ = false, failed_to_join_ = false;
 };
 
-void pass_signals(boost::asio::signal_set& signals, Daemon& daemon) {
+void forward_signals(boost::asio::signal_set& signals, Daemon& daemon) {
   signals.async_wait([&](boost::system::error_code error, int number) {
     if (error) return;
     daemon.on_signal(number);
-    pass_signals(signals, daemon);
+    forward_signals(signals, daemon);
   });
 }
 
 }  // namespace
 
-std::unique_ptr<Daemon> make_daemon(boost::asio::io_context& io, ProcessContext around,
+std::unique_ptr<Daemon> make_daemon(boost::asio::io_context& io, ProcessContext process_context,
                                     config::Loaded loaded) {
-  return std::make_unique<Agent>(io, std::move(around), std::move(loaded));
+  return std::make_unique<Agent>(io, std::move(process_context), std::move(loaded));
 }
 
 int run_agent(std::span<const char* const> args) {
-  ProcessContext around{{args.begin(), args.end()}, config::environment(::environ)};
-  around.config_file = net::stamps_of(std::array{config::file_of(around.arguments)});
-  auto loaded = config::load(around.arguments, around.environment, around.read_file);
+  ProcessContext process_context{{args.begin(), args.end()}, config::environment(::environ)};
+  process_context.config_file = net::stamps_of(std::array{config::file_of(process_context.arguments)});
+  auto loaded =
+      config::load(process_context.arguments, process_context.environment, process_context.read_file);
   if (!loaded) {
     std::fputs(config::render_problems(loaded.error()).c_str(), stderr);
     return 2;
@@ -497,8 +516,8 @@ int run_agent(std::span<const char* const> args) {
     boost::asio::io_context io(1);
     boost::asio::signal_set signals(io, SIGTERM, SIGINT, SIGHUP);
     signals.add(SIGQUIT);
-    const auto daemon = make_daemon(io, std::move(around), std::move(*loaded));
-    pass_signals(signals, *daemon);
+    const auto daemon = make_daemon(io, std::move(process_context), std::move(*loaded));
+    forward_signals(signals, *daemon);
     if (!daemon->serve()) exit_code = 1;
   }
   obs::stop_access_log();

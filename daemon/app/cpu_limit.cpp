@@ -33,7 +33,7 @@ double limit_of_v1(const fs::path& group) {
 
 // The lowest limit of the cgroup and its ancestors, up to the mount point `top`. In a container, `top` is the
 // container's cgroup, and `group` may be a host path that does not exist there. Missing groups have no limit.
-double lowest(const fs::path& top, fs::path group, double (*limit)(const fs::path&)) {
+double lowest_limit(const fs::path& top, fs::path group, double (*limit)(const fs::path&)) {
   double found = limit(top);
   for (; group.has_relative_path(); group = group.parent_path())
     found = std::min(found, limit(top / group.relative_path()));
@@ -57,9 +57,9 @@ unsigned usable_cpus(const fs::path& root) {
     if (second == std::string::npos) continue;
     const std::string controllers = "," + line.substr(first + 1, second - first - 1) + ",";
     const std::string group = line.substr(second + 1);
-    if (controllers == ",,") cpus = std::min(cpus, lowest(root / "sys/fs/cgroup", group, limit_of_v2));
+    if (controllers == ",,") cpus = std::min(cpus, lowest_limit(root / "sys/fs/cgroup", group, limit_of_v2));
     if (controllers.find(",cpu,") != std::string::npos)
-      cpus = std::min(cpus, lowest(root / "sys/fs/cgroup/cpu", group, limit_of_v1));
+      cpus = std::min(cpus, lowest_limit(root / "sys/fs/cgroup/cpu", group, limit_of_v1));
   }
   return static_cast<unsigned>(std::ceil(cpus));
 }

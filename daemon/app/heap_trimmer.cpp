@@ -19,14 +19,14 @@ namespace {
 // allocation would need fresh pages from the kernel.
 constexpr int heap_mmap_threshold = 32 << 20, heap_trim_threshold = 64 << 20;
 // Freeing a block of at least this size makes free() consider trimming the top of its arena.
-constexpr std::size_t trimming_block = 64 << 10;
+constexpr std::size_t trim_trigger_bytes = 64 << 10;
 // Waits this many times as long as a trim took, so that a large heap is locked for at most 0.5 % of the time.
 constexpr int trim_pause_factor = 200;
 
 // malloc_trim() only trims the top of the main arena. For other arenas, only free() does that.
 void trim_heap() {
   ::mallopt(M_TRIM_THRESHOLD, 0);
-  void* volatile block = std::malloc(trimming_block);  // the compiler would otherwise remove both calls
+  void* volatile block = std::malloc(trim_trigger_bytes);  // the compiler would otherwise remove both calls
   std::free(block);
   ::mallopt(M_TRIM_THRESHOLD, heap_trim_threshold);
   ::malloc_trim(0);

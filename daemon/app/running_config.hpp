@@ -28,6 +28,7 @@ namespace ringside::app {
 class ConfigUser {
  public:
   virtual void use_secrets(const Secrets&) = 0;
+  // These two publish the configuration and the last reload's error, for the API to report.
   virtual void show_config(const config::Config& in_force) = 0;
   virtual void show_reload_error(std::string error) = 0;  // empty: the last reload succeeded
   // The address of a member that runs Ringpop and is in the ring; empty: there is none.
@@ -53,36 +54,39 @@ class RunningConfig final : public api::Configuration {
   [[nodiscard]] Result<void, std::string> open_secrets(net::FileStamps files);
 
   // Reloads the configuration. Also reopens the log files, which may have been rotated.
-  void reload(std::string by, api::Reply) override;
+  void reload(std::string trigger, api::Reply) override;
   [[nodiscard]] api::Response set_log_level(obs::Level) override;
+  // Returns the configured app settings with the overrides applied, or one line for each error.
   [[nodiscard]] Result<config::AppSettings, std::vector<std::string>> read_app(
       const api::AppOverrides&) const override;
+  // Runs a `ringside keyring` command, and calls back with the ids of the cluster keys.
   void change_keys(const api::KeyringCommand&, std::function<void(KeyIds)>) override;
 
   [[nodiscard]] const config::Config& in_force() const noexcept { return in_force_.config; }
   [[nodiscard]] const Secrets& secrets() const noexcept { return secrets_; }
 
  private:
-  struct Snapshot {  // the inputs of read(), copied because it runs on another thread
+  struct ReloadInputs {  // the inputs of read_new_config(), copied because it runs on another thread
     config::Loaded in_force;
     std::string ringpop_member;
     std::vector<std::string> key_ids;  // ids of the current cluster keys
   };
-  // The result of read().
-  struct Read {
+  // The result of read_new_config().
+  struct NewConfig {
     config::Loaded wanted;  // from file, environment and flags
     config::Loaded merged;  // `wanted`, but options that need a restart keep their current values
     Secrets secrets;
   };
   using Errors = std::vector<std::string>;
-  void start_reload(std::string by, api::Reply);
+  void start_reload(std::string trigger, api::Reply);
   // Reads and validates the new configuration and its secrets. Adds the files that it needs to `files`, even
   // if it fails. May run on any thread.
-  [[nodiscard]] static Result<Read, Errors> read(const Sources&, const Snapshot&, std::string_view by,
-                                                 net::FileStamps& files);
-  api::Response apply(std::string_view by, Read);
-  api::Response refuse(std::string_view by, Errors);
-  void use(Secrets);  // puts these secrets in force
+  [[nodiscard]] static Result<NewConfig, Errors> read_new_config(const Sources&, const ReloadInputs&,
+                                                                 std::string_view trigger,
+                                                                 net::FileStamps& files);
+  api::Response apply_reload(std::string_view trigger, NewConfig);
+  api::Response refuse_reload(std::string_view trigger, Errors);
+  void install_secrets(Secrets);  // puts these secrets in force
 
   Sources sources_;
   config::Loaded in_force_;
@@ -90,9 +94,9 @@ class RunningConfig final : public api::Configuration {
   ConfigUser& user_;
   // Changes that have been applied but not yet reported to a caller of reload(), by option. The file watcher
   // often picks up an edit before its author asks for a reload.
-  std::map<std::string, api::SettingChange> unreported_;
-  net::FileWatch watch_;
-  net::BlockingWork blocking_;
+  std::map<std::string, api::SettingChange> unreported_changes_;
+  net::FileWatch file_watch_;
+  net::BlockingWork blocking_work_;
 };
 
 }  // namespace ringside::app

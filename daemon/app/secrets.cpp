@@ -17,14 +17,15 @@ namespace {
 using security::TlsPtr;
 using Kind = api::KeyringCommand::Kind;
 
-constexpr std::int64_t day_seconds = 86'400, notice_days = 14;
+constexpr std::int64_t day_seconds = 86'400, expiry_warning_days = 14;
 
 std::string keyring_file(const config::Config& config) {
   return config.node.data_dir + "/keyring";
 }
 
 // Reads the keyring that is stored in node.data_dir; nullopt: there is none.
-Result<std::optional<security::StoredKeyring>, std::string> read_stored(const config::Config& config) {
+Result<std::optional<security::StoredKeyring>, std::string> read_stored_keyring(
+    const config::Config& config) {
   using Stored = std::optional<security::StoredKeyring>;
   if (config.node.data_dir.empty()) return Stored();
   const auto path = keyring_file(config);
@@ -39,22 +40,22 @@ Result<std::optional<security::StoredKeyring>, std::string> read_stored(const co
 }
 
 // Reads the cluster keys. A keyring saved in node.data_dir wins, unless the key file has changed since.
-Result<TlsPtr, std::string> read_keys(const config::Config& config, Secrets& into) {
+Result<TlsPtr, std::string> read_cluster_keys(const config::Config& config, Secrets& into) {
   const auto& file = config.security.cluster_key_file;
   const auto text = security::read_secret_file(file);
   if (!text) return "security.cluster_key_file: " + text.error();
   auto keys = security::parse_cluster_keys(text->text);
   if (!keys) return "security.cluster_key_file: " + file + ": " + keys.error();
-  auto stored = read_stored(config);
+  auto stored = read_stored_keyring(config);
   if (!stored) return std::move(stored).error();
-  into.file_ids = security::Keyring(*keys).ids();
+  into.key_file_ids = security::Keyring(*keys).ids();
   const bool use_stored = *stored && security::overrides_key_file(**stored, *keys);
   if (*stored)
     obs::log(obs::Level::info, use_stored ? "keyring_restored" : "keyring_replaced",
              {{"file", keyring_file(config)},
               {"meaning", use_stored ? "using the most recently installed keys"
                                      : "security.cluster_key_file has changed since, so its keys are used"}});
-  if (*stored && !use_stored) into.outdated = keyring_file(config);
+  if (*stored && !use_stored) into.outdated_keyring_file = keyring_file(config);
   into.keyring.emplace(use_stored ? std::move((*stored)->keys) : std::move(*keys));
   return security::Tls::with_keys(into.keyring->keys());
 }
@@ -75,20 +76,21 @@ Result<security::CertificateFiles, std::string> read_certificate(const std::stri
                                     .key_file = key_file};
 }
 
-// Records the earliest expiry in into.certificates_end. Warns if the certificate expires within notice_days.
+// Records the earliest expiry in into.certificates_end. Warns if the certificate expires within
+// expiry_warning_days.
 void check_expiry(const security::CertificateFiles& files, Secrets& into) {
   const auto end = security::certificate_expiry(files.cert);
   if (!end) return;
   into.certificates_end = into.certificates_end == 0 ? *end : std::min(into.certificates_end, *end);
   const std::int64_t now = std::time(nullptr);
-  if (now + notice_days * day_seconds < *end) return;
+  if (now + expiry_warning_days * day_seconds < *end) return;
   obs::log(obs::Level::warn, now < *end ? "certificate_ends_soon" : "certificate_has_ended",
            {{"file", files.cert_file},
             {"days_left", (*end - now) / day_seconds},
             {"remedy", "replace the file with a renewed certificate"}});
 }
 
-Result<TlsPtr, std::string> read_certificates(const config::Config& config, Secrets& into) {
+Result<TlsPtr, std::string> read_peer_certificates(const config::Config& config, Secrets& into) {
   const auto& names = config.security.tls;
   auto files = read_certificate("security.tls", names.cert, names.key);
   if (!files) return std::move(files).error();
@@ -101,14 +103,15 @@ Result<TlsPtr, std::string> read_certificates(const config::Config& config, Secr
 }
 
 // Applies one change to the keyring, in memory only. The error is one sentence.
-Result<void, std::string> apply(const api::KeyringCommand& verb, security::Keyring& keyring) {
-  switch (verb.kind) {
+Result<void, std::string> apply_keyring_command(const api::KeyringCommand& command,
+                                                security::Keyring& keyring) {
+  switch (command.kind) {
     case Kind::list: return {};
-    case Kind::use: return keyring.use(verb.id);
-    case Kind::remove: return keyring.remove(verb.id);
+    case Kind::use: return keyring.use(command.id);
+    case Kind::remove: return keyring.remove(command.id);
     case Kind::install: break;
   }
-  auto keys = security::parse_cluster_keys(verb.key);
+  auto keys = security::parse_cluster_keys(command.key);
   if (!keys || keys->size() != 1) return std::string("expected exactly one key to install");
   return keyring.install(keys->front());
 }
@@ -120,7 +123,7 @@ Result<Secrets, std::string> read_secrets(const config::Config& config) {
   const auto mode = config.security.tls.mode;
   const bool with_keys = mode == config::TlsMode::automatic && !config.security.cluster_key_file.empty();
   if (with_keys || mode == config::TlsMode::certs) {
-    auto tls = with_keys ? read_keys(config, secrets) : read_certificates(config, secrets);
+    auto tls = with_keys ? read_cluster_keys(config, secrets) : read_peer_certificates(config, secrets);
     if (!tls) return std::move(tls).error();
     const auto plain = config.security.tls.plain;
     secrets.peers = {.tls = std::move(*tls),
@@ -159,24 +162,25 @@ Result<Secrets, std::string> read_secrets(const config::Config& config) {
   return secrets;
 }
 
-void forget_outdated(Secrets& secrets) {
-  if (!secrets.outdated.empty()) ::unlink(secrets.outdated.c_str());
-  secrets.outdated.clear();
+void delete_outdated_keyring(Secrets& secrets) {
+  if (!secrets.outdated_keyring_file.empty()) ::unlink(secrets.outdated_keyring_file.c_str());
+  secrets.outdated_keyring_file.clear();
 }
 
 Result<Secrets, std::string> change_keyring(const config::Config& config, const Secrets& in_force,
-                                            const api::KeyringCommand& verb) {
+                                            const api::KeyringCommand& command) {
   if (!in_force.keyring)
     return std::string(
         "it has no cluster key (security.cluster_key_file), so there is none to list or change");
   Secrets changed = in_force;
-  if (auto applied = apply(verb, *changed.keyring); !applied) return std::move(applied).error();
+  if (auto applied = apply_keyring_command(command, *changed.keyring); !applied)
+    return std::move(applied).error();
   if (changed.keyring->ids() == in_force.keyring->ids()) return changed;
   if (config.node.data_dir.empty())
     return std::string(
         "it has no node.data_dir, so the change would be lost on restart; set that, or change its "
         "security.cluster_key_file and reload it");
-  const auto text = security::to_text({changed.keyring->keys(), changed.file_ids});
+  const auto text = security::to_text({changed.keyring->keys(), changed.key_file_ids});
   if (auto kept = net::write_file_atomically(keyring_file(config), text); !kept)
     return std::move(kept).error();
   changed.peers.tls = security::Tls::with_keys(changed.keyring->keys());

@@ -17,6 +17,7 @@ class ServiceManager {
   // and WATCHDOG_PID.
   explicit ServiceManager(boost::asio::io_context& io);
 
+  // Reports that the listeners are open, and starts the watchdog pings.
   void ready();
   void stopping() { notify("STOPPING=1"); }
   // Sets the line that `systemctl status` shows. Sent only when it changes.
@@ -25,12 +26,12 @@ class ServiceManager {
   void stop() { timer_.cancel(); }
 
  private:
-  void notify(const std::string& words) const;
+  void notify(const std::string& message) const;
   void ping_watchdog();
 
-  std::string socket_;
+  std::string socket_path_;
   std::string status_;
-  std::chrono::microseconds watchdog_{0};  // systemd's watchdog timeout; 0: disabled
+  std::chrono::microseconds watchdog_timeout_{0};  // systemd's watchdog timeout; 0: disabled
   boost::asio::steady_timer timer_;
 };
 

@@ -17,16 +17,17 @@ class DeadlineQueue {
     Item() = default;
     Item(const Item&) = delete;
     Item& operator=(const Item&) = delete;
-    [[nodiscard]] bool queued() const { return index_ != nowhere; }
+    [[nodiscard]] bool queued() const { return index_ != not_queued; }
     [[nodiscard]] Instant at() const { return at_; }
 
    private:
     friend class DeadlineQueue;
-    static constexpr std::size_t nowhere = static_cast<std::size_t>(-1);
+    static constexpr std::size_t not_queued = static_cast<std::size_t>(-1);
     Instant at_{};
-    std::size_t index_ = nowhere;
+    std::size_t index_ = not_queued;
   };
 
+  // The earliest deadline, or `never` if the queue is empty.
   [[nodiscard]] Instant next() const { return heap_.empty() ? never : heap_.front()->at_; }
 
   // Queues or reschedules the item. The item must not move in memory until it is cancelled or popped.
@@ -36,18 +37,18 @@ class DeadlineQueue {
       item.index_ = heap_.size();
       heap_.push_back(&item);
     }
-    sift(item.index_);
+    restore_heap_order(item.index_);
   }
 
   void cancel(Item& item) {
     if (!item.queued()) return;
-    const std::size_t hole = std::exchange(item.index_, Item::nowhere);
+    const std::size_t hole = std::exchange(item.index_, Item::not_queued);
     Item* last = heap_.back();
     heap_.pop_back();
     if (last == &item) return;
     heap_[hole] = last;
     last->index_ = hole;
-    sift(hole);
+    restore_heap_order(hole);
   }
 
   // Removes and returns the earliest item that is due; nullptr if none is.
@@ -64,7 +65,7 @@ class DeadlineQueue {
     item->index_ = i;
   }
 
-  void sift(std::size_t i) {
+  void restore_heap_order(std::size_t i) {
     Item* item = heap_[i];
     while (i > 0 && item->at_ < heap_[(i - 1) / 4]->at_) {
       place(i, heap_[(i - 1) / 4]);

@@ -13,7 +13,7 @@ constexpr std::array<std::string_view, event_types> names{
     "member-left", "member-update",  "member-reaped",      "ring-changed",    "app-up",
     "app-down",    "draining",       "partition-detected", "partition-healed"};
 
-bool fits(std::string_view pattern, std::string_view name) {
+bool matches_pattern(std::string_view pattern, std::string_view name) {
   return pattern.ends_with('*') ? name.starts_with(pattern.substr(0, pattern.size() - 1)) : name == pattern;
 }
 
@@ -29,7 +29,7 @@ Result<EventFilter, std::string> EventFilter::parse(std::string_view text) {
   for (const std::string& pattern : split(text, ',')) {
     std::uint32_t found = 0;
     for (std::size_t i = 0; i < names.size(); ++i)
-      if (fits(pattern, names[i])) found |= 1U << i;
+      if (matches_pattern(pattern, names[i])) found |= 1U << i;
     if (found == 0)
       return quote(pattern) + " is not an event type; the types are " + joined(names, ", ") +
              ", and * matches the rest of a name";

@@ -36,6 +36,7 @@ class EventFilter {
   EventFilter() = default;  // accepts all types
   // Parses a filter. The error is one sentence. A part that matches no type is an error.
   [[nodiscard]] static Result<EventFilter, std::string> parse(std::string_view text);
+  // Whether events of this type pass the filter.
   [[nodiscard]] bool takes(EventType type) const noexcept {
     return ((types_ >> static_cast<unsigned>(type)) & 1U) != 0;
   }

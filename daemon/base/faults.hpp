@@ -21,7 +21,7 @@ struct Fault {
 
 // Returns the time at which a delayed attempt continues or a dropped attempt fails. The failure comes after
 // limits::peer_connect_time, as if the connection had timed out.
-[[nodiscard]] inline Instant noticed_at(const Fault& fault, Instant now) noexcept {
+[[nodiscard]] inline Instant fault_ends_at(const Fault& fault, Instant now) noexcept {
   return now + (fault.drop ? Duration(limits::peer_connect_time) : Duration(fault.delay));
 }
 

@@ -14,12 +14,12 @@ struct Unit {
   std::int64_t factor;
 };
 // Units are in descending order, so that the largest unit that divides a value is found first.
-constexpr std::array<Unit, 3> whole_times{{{"h", 3'600'000}, {"m", 60'000}, {"s", 1000}}};
+constexpr std::array<Unit, 3> whole_time_units{{{"h", 3'600'000}, {"m", 60'000}, {"s", 1000}}};
 constexpr std::array<Unit, 4> sizes{
     {{"TiB", std::int64_t{1} << 40}, {"GiB", std::int64_t{1} << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}}};
 
 // Multiplies a decimal such as "1.25" by `factor`. nullopt: malformed, or the product is not an exact int64.
-std::optional<std::int64_t> scaled(std::string_view number, std::int64_t factor) {
+std::optional<std::int64_t> multiply_decimal(std::string_view number, std::int64_t factor) {
   const auto dot = number.find('.');
   const auto whole = parse_integer(number.substr(0, dot));
   std::int64_t value = 0;
@@ -38,7 +38,7 @@ std::optional<std::int64_t> scaled(std::string_view number, std::int64_t factor)
 }
 
 // Formats thousandths as a decimal: 1500 gives "1.5".
-std::string decimal(std::int64_t thousandths) {
+std::string format_thousandths(std::int64_t thousandths) {
   std::string fraction = "." + std::to_string(1000 + thousandths % 1000).substr(1);
   fraction.erase(fraction.find_last_not_of('0') + 1);
   return std::to_string(thousandths / 1000) + (fraction == "." ? "" : fraction);
@@ -58,14 +58,14 @@ Result<std::int64_t, std::string> parse_integer(std::string_view text) {
 std::string print_duration(Millis duration) {
   const std::int64_t ms = duration.count();
   if (ms == 0) return "0s";
-  for (const auto& [name, factor] : whole_times)
+  for (const auto& [name, factor] : whole_time_units)
     if (ms % factor == 0) return std::to_string(ms / factor) + std::string(name);
-  return ms < 1000 ? std::to_string(ms) + "ms" : decimal(ms) + "s";
+  return ms < 1000 ? std::to_string(ms) + "ms" : format_thousandths(ms) + "s";
 }
 
 std::string print_measured(std::chrono::nanoseconds duration) {
   const auto micros = std::chrono::round<std::chrono::microseconds>(duration).count();
-  return micros < 1'000'000 ? decimal(micros) + "ms" : decimal(micros / 1000) + "s";
+  return micros < 1'000'000 ? format_thousandths(micros) + "ms" : format_thousandths(micros / 1000) + "s";
 }
 
 Result<std::int64_t, std::string> parse_size(std::string_view text) {
@@ -74,7 +74,7 @@ Result<std::int64_t, std::string> parse_size(std::string_view text) {
   const auto* found = std::ranges::find(sizes, unit, &Unit::name);
   if (unit_at == 0 || text.empty() || (!unit.empty() && unit != "B" && found == sizes.end()))
     return quote(text) + " is not a size, e.g. 64KiB, 10MiB, 64GiB or 1000 (bytes)";
-  const auto value = scaled(text.substr(0, unit_at), found == sizes.end() ? 1 : found->factor);
+  const auto value = multiply_decimal(text.substr(0, unit_at), found == sizes.end() ? 1 : found->factor);
   if (!value) return quote(text) + " is not a whole number of bytes that fits in 63 bits";
   return *value;
 }
@@ -162,18 +162,19 @@ std::string rfc3339(WallTime time) {
 
 std::optional<WallTime> parse_rfc3339(std::string_view text) {
   using namespace std::chrono;
-  bool good = true;
+  bool is_valid = true;
   const auto number = [&](std::size_t digits) {
     int value = 0;
     const auto end = text.data() + std::min(digits, text.size());
     const auto parsed = std::from_chars(text.data(), end, value);
-    good = good && text.size() >= digits && text[0] != '-' && parsed.ec == std::errc{} && parsed.ptr == end;
+    is_valid =
+        is_valid && text.size() >= digits && text[0] != '-' && parsed.ec == std::errc{} && parsed.ptr == end;
     text.remove_prefix(std::min(digits, text.size()));
     return value;
   };
   const auto skip = [&](std::string_view one_of) {
     const char found = text.empty() ? '\0' : text.front();
-    good = good && one_of.find(found) != one_of.npos;
+    is_valid = is_valid && one_of.find(found) != one_of.npos;
     text.remove_prefix(std::min<std::size_t>(1, text.size()));
     return found;
   };
@@ -192,7 +193,7 @@ std::optional<WallTime> parse_rfc3339(std::string_view text) {
   if (text.starts_with('.')) {
     const auto digits = std::min(text.find_first_not_of("0123456789", 1), text.size()) - 1;
     for (std::size_t i = 1; i <= 3; ++i) millis = 10 * millis + (i <= digits ? text[i] - '0' : 0);
-    good = good && digits > 0;
+    is_valid = is_valid && digits > 0;
     text.remove_prefix(1 + digits);
   }
   minutes offset{};
@@ -200,10 +201,11 @@ std::optional<WallTime> parse_rfc3339(std::string_view text) {
     const int hours_off = number(2);
     skip(":");
     const int minutes_off = number(2);
-    good = good && hours_off < 24 && minutes_off < 60;
+    is_valid = is_valid && hours_off < 24 && minutes_off < 60;
     offset = (sign == '-' ? -1 : 1) * (hours(hours_off) + minutes(minutes_off));
   }
-  if (!good || !text.empty() || !date.ok() || hour > 23 || minute > 59 || second > 60) return std::nullopt;
+  if (!is_valid || !text.empty() || !date.ok() || hour > 23 || minute > 59 || second > 60)
+    return std::nullopt;
   return WallTime(sys_days(date)) + hours(hour) + minutes(minute) + seconds(second) + Millis(millis) - offset;
 }
 

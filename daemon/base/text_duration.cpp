@@ -15,7 +15,7 @@ constexpr Nanos nanos_ms = 1'000'000, nanos_s = 1000 * nanos_ms, nanos_m = 60 * 
                 nanos_h = 60 * nanos_m, nanos_d = 24 * nanos_h;
 // Each part of a duration is clamped to this, so that no sum overflows. It is a day more than duration_max,
 // because a negative Python timedelta adds its hours to its days: "-2 days, 23:00:00" is only -25 hours.
-constexpr Nanos too_many_nanos = duration_max.count() * nanos_ms + nanos_d;
+constexpr Nanos nanos_cap = duration_max.count() * nanos_ms + nanos_d;
 
 struct TimeUnit {
   std::string_view name;
@@ -75,12 +75,12 @@ std::optional<std::int64_t> take_exponent(std::string_view& text) {
   return *parse_integer(written) * (negative ? -1 : 1);
 }
 
-// Returns `number` times `unit`, rounded up to a nanosecond and at most too_many_nanos.
+// Returns `number` times `unit`, rounded up to a nanosecond and at most nanos_cap.
 Nanos nanos_of(Decimal number, Nanos unit) {
   Nanos product = number.digits * unit;
   for (; number.exponent < 0 && product > 1; ++number.exponent) product = (product + 9) / 10;
-  for (; number.exponent > 0 && product < too_many_nanos; --number.exponent) product *= 10;
-  return std::min(product, too_many_nanos);
+  for (; number.exponent > 0 && product < nanos_cap; --number.exponent) product *= 10;
+  return std::min(product, nanos_cap);
 }
 
 // Parses numbers with units and without a sign: "1h30m", "1e-05s".
@@ -128,7 +128,7 @@ std::optional<Nanos> read_days_and_clock(std::string_view text, bool negative) {
 std::optional<Nanos> read_iso_period(std::string_view text) {
   if (text.empty() || text.ends_with('T')) return std::nullopt;
   Nanos sum = 0;
-  std::optional<Nanos> huge;  // the first clamped part; a part of opposite sign must not cancel it
+  std::optional<Nanos> clamped_part;  // the first clamped part; a part of opposite sign must not cancel it
   const auto take_part = [&](std::string_view letter, Nanos unit) {
     std::string_view rest = text;
     const int sign = take_prefix(rest, "-") ? -1 : 1;
@@ -136,7 +136,7 @@ std::optional<Nanos> read_iso_period(std::string_view text) {
     if (!number || !take_prefix(rest, letter)) return;
     if (unit == 0 && number->digits != 0) return;
     const Nanos part = nanos_of(*number, unit);
-    if (!huge && part == too_many_nanos) huge = sign * part;
+    if (!clamped_part && part == nanos_cap) clamped_part = sign * part;
     sum += sign * part;
     text = rest;
   };
@@ -149,7 +149,7 @@ std::optional<Nanos> read_iso_period(std::string_view text) {
     take_part("M", nanos_m);
     take_part("S", nanos_s);
   }
-  return text.empty() ? std::optional(huge.value_or(sum)) : std::nullopt;
+  return text.empty() ? std::optional(clamped_part.value_or(sum)) : std::nullopt;
 }
 
 // Parses a duration with an optional sign. A huge value is clamped, but still exceeds duration_max.
@@ -169,7 +169,7 @@ Result<Millis, std::string> read_duration(std::string_view text) {
   }
   const bool has_negative_parts = is_iso && *nanos < 0;
   const Millis length(static_cast<std::int64_t>(
-      (std::min(has_negative_parts ? -*nanos : *nanos, too_many_nanos) + nanos_ms - 1) / nanos_ms));
+      (std::min(has_negative_parts ? -*nanos : *nanos, nanos_cap) + nanos_ms - 1) / nanos_ms));
   // "-0.0s" is a time in the past that was rounded. It must not become zero, which often means "no limit".
   return negative != has_negative_parts ? -std::max(length, Millis(1)) : length;
 }

@@ -13,6 +13,7 @@ using Duration = Clock::duration;
 using Millis = std::chrono::milliseconds;
 using WallTime = std::chrono::sys_time<std::chrono::milliseconds>;
 
+// The same moment on both clocks.
 struct Now {
   Instant steady;
   WallTime wall;

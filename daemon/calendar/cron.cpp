@@ -33,7 +33,7 @@ struct CronField {
   }
 
   // Adds one item of a list. Returns false if it is malformed.
-  bool add(std::string_view item, CronValues& values) const {
+  bool add_item(std::string_view item, CronValues& values) const {
     const bool has_step = item.find('/') != item.npos;
     std::string_view range = take_until(item, '/');
     const auto step = parse_integer(has_step ? item : "1");
@@ -79,7 +79,7 @@ struct Cron {
   cctz::time_zone zone{};
 
   // Whether the expression matches this date.
-  [[nodiscard]] bool has(cctz::civil_day day) const {
+  [[nodiscard]] bool matches_day(cctz::civil_day day) const {
     const auto& [minutes, hours, days, months, weekdays] = values;
     const auto weekday = static_cast<std::size_t>(cctz::get_weekday(day)) + 1;  // cctz counts from Monday
     const bool by_date = days[static_cast<std::size_t>(day.day())],
@@ -87,7 +87,7 @@ struct Cron {
     return months[static_cast<std::size_t>(day.month())] &&
            (takes_either_day ? by_date || by_weekday : by_date && by_weekday);
   }
-  [[nodiscard]] bool has_time_of(cctz::civil_minute time) const {
+  [[nodiscard]] bool matches_time_of_day(cctz::civil_minute time) const {
     const auto& [minutes, hours, days, months, weekdays] = values;
     return minutes[static_cast<std::size_t>(time.minute())] && hours[static_cast<std::size_t>(time.hour())];
   }
@@ -102,7 +102,7 @@ Result<Cron, std::string> parse_cron(std::string_view expression) {
   Cron cron{.takes_either_day = !words[2].starts_with('*') && !words[4].starts_with('*')};
   for (std::size_t i = 0; i < cron_fields.size(); ++i)
     for (const std::string& item : split(words[i], ','))
-      if (const CronField& field = cron_fields[i]; !field.add(item, cron.values[i]))
+      if (const CronField& field = cron_fields[i]; !field.add_item(item, cron.values[i]))
         return "the " + std::string(field.what) + " " + quote(words[i]) +
                " must be a list of *, N or N-M, each with an optional /STEP, and with numbers from " +
                std::to_string(field.least) + " to " + std::to_string(field.most);
@@ -122,9 +122,9 @@ Result<WallTime, std::string> next_time(std::string_view expression, WallTime af
   if (!cron) return cron.error();
   const cctz::civil_minute start(cctz::convert(std::chrono::floor<std::chrono::seconds>(after), cron->zone));
   for (cctz::civil_day day(start); day.year() <= start.year() + most_years; ++day) {
-    if (!cron->has(day)) continue;
+    if (!cron->matches_day(day)) continue;
     for (auto local = std::max<cctz::civil_minute>(day, start); cctz::civil_day(local) == day; ++local) {
-      if (!cron->has_time_of(local)) continue;
+      if (!cron->matches_time_of_day(local)) continue;
       const auto found = cron->zone.lookup(local);
       const WallTime time = found.kind == found.SKIPPED ? found.trans : found.pre;
       if (time > after) return time;

@@ -12,14 +12,14 @@
 namespace ringside::cli {
 namespace {
 
-std::optional<std::string_view> file_of(std::string_view where) {
+std::optional<std::string_view> store_file_path(std::string_view where) {
   return take_prefix(where, "file:") ? std::optional(where) : std::nullopt;
 }
 
 void check_source_exists(const std::string& where) {
   check_store_name(where);
   std::error_code unknown;  // ignored: opening the store reports a file that cannot be accessed
-  if (const auto file = file_of(where); file && !std::filesystem::exists(*file, unknown) && !unknown)
+  if (const auto file = store_file_path(where); file && !std::filesystem::exists(*file, unknown) && !unknown)
     throw Stop(not_found, "the file " + std::string(*file) + " does not exist");
 }
 
@@ -27,21 +27,21 @@ void check_source_exists(const std::string& where) {
 class DelayedProgress {
  public:
   explicit DelayedProgress(const Terminal& terminal)
-      : terminal_(terminal), progress_(terminal), began_(terminal.now()) {}
+      : terminal_(terminal), progress_(terminal), started_at_(terminal.now()) {}
   ~DelayedProgress() { progress_.done(""); }
 
   void show(const std::string& text) {
-    const auto seconds = std::chrono::floor<std::chrono::seconds>(terminal_.now() - began_);
-    if (seconds < next_) return;
-    next_ = seconds + std::chrono::seconds(terminal_.live ? 1 : 5);
+    const auto seconds = std::chrono::floor<std::chrono::seconds>(terminal_.now() - started_at_);
+    if (seconds < next_update_) return;
+    next_update_ = seconds + std::chrono::seconds(terminal_.live ? 1 : 5);
     progress_.show(text, print_duration(seconds));
   }
 
  private:
   const Terminal& terminal_;
   Progress progress_;
-  const Instant began_;
-  std::chrono::seconds next_{1};
+  const Instant started_at_;
+  std::chrono::seconds next_update_{1};
 };
 
 void write_value(RestoreTarget& target, WallTime now, const std::string& path, const keys::Row& row) {
@@ -127,16 +127,16 @@ void copy_store(const Context& cli) {
   expect_words(cli, 2, "copy FROM TO");
   const std::string &from = cli.words[1], &to = cli.words[2];
   std::error_code missing;  // ignored: if either file is missing, they are not the same file
-  if (from == to ||
-      (file_of(from) && file_of(to) && std::filesystem::equivalent(*file_of(from), *file_of(to), missing)))
+  if (from == to || (store_file_path(from) && store_file_path(to) &&
+                     std::filesystem::equivalent(*store_file_path(from), *store_file_path(to), missing)))
     throw Stop(usage, "source and target are the same store");
   check_source_exists(from);
   const auto copied = [&] {
-    DelayedProgress work(cli);
+    DelayedProgress progress(cli);
     return must(store::copy(
         options_of(cli, from), options_of(cli, to), cli.has("--replace"), [&](const store::Copied& sum) {
-          work.show("copying: " + plural(sum.keys, "key") + ", " + plural(sum.rows, "row") + ", " +
-                    std::to_string(sum.bytes >> 20) + " MiB");
+          progress.show("copying: " + plural(sum.keys, "key") + ", " + plural(sum.rows, "row") + ", " +
+                        std::to_string(sum.bytes >> 20) + " MiB");
         }));
   }();
   cli.err << "copied " << plural(copied.keys, "key") << "\n";
@@ -181,12 +181,12 @@ void restore_keys(const Context& cli) {
   RestoreTarget target(cli, backup.app());
   std::uint64_t restored = 0;
   try {
-    DelayedProgress work(cli);
+    DelayedProgress progress(cli);
     for (const std::string& key : found) {
       const keys::Row row = backup.row(key);
       for (const RestoredPart& each : parts) each.restore(backup, target, key, row);
       write_value(target, backup.now(), "/v1/state/" + http::percent_encode(key), row);
-      work.show("restoring: " + std::to_string(++restored) + " of " + plural(found.size(), "key"));
+      progress.show("restoring: " + std::to_string(++restored) + " of " + plural(found.size(), "key"));
     }
   } catch (const Stop& stop) {
     throw Stop(stop.code() == not_found ? failed : stop.code(), "restored only " + std::to_string(restored) +

@@ -449,7 +449,7 @@ print the version
             .common = Common::output},
 };
 
-std::string overview(std::span<const Command> all) {
+std::string overview_text(std::span<const Command> all) {
   std::string out = "ringside COMMAND: routes every request for a key to the app instance that owns it\n";
   for (const Command& command : all) {
     if (!command.topic.empty()) out += "\n" + std::string(command.topic) + "\n";
@@ -463,12 +463,12 @@ std::string overview(std::span<const Command> all) {
          "invalid usage, 3 node unreachable, 4 not found, 5 timed out.\n";
 }
 
-std::string unknown_command(std::string_view word, std::span<const Command> all) {
+std::string unknown_command_error(std::string_view word, std::span<const Command> all) {
   std::vector<std::string> names;
   for (const Command& command : all) names.emplace_back(command.name());
   // Users of the guide may try `jobs`, but the command line calls jobs messages.
-  const std::string meant = word == "jobs" ? "messages" : closest(word, names);
-  return "unknown command " + quote(word) + (meant.empty() ? "" : "; did you mean " + meant + "?") +
+  const std::string suggestion = word == "jobs" ? "messages" : closest(word, names);
+  return "unknown command " + quote(word) + (suggestion.empty() ? "" : "; did you mean " + suggestion + "?") +
          " (see `ringside help`)";
 }
 
@@ -513,7 +513,7 @@ std::vector<Command> commands(const Handlers& handlers) {
 int run(std::span<const char* const> args, const Handlers& handlers, Terminal& terminal) {
   const std::vector<Command> all = commands(handlers);
   if (args.empty()) {
-    terminal.err << overview(all);
+    terminal.err << overview_text(all);
     return usage;
   }
   std::string_view name = args[0];
@@ -523,12 +523,12 @@ int run(std::span<const char* const> args, const Handlers& handlers, Terminal& t
   }
   const bool wants_help = name == "help" || name == "--help" || name == "-h";
   if (wants_help && args.size() == 1) {
-    terminal.out << overview(all);
+    terminal.out << overview_text(all);
     return ok;
   }
   if (wants_help) name = args[1];
   const auto command = std::ranges::find(all, name, &Command::name);
-  if (command == all.end()) return fail(terminal, usage, unknown_command(name, all));
+  if (command == all.end()) return fail(terminal, usage, unknown_command_error(name, all));
   if (!wants_help && command->run != nullptr)
     return run_command(*command, args.subspan(1), handlers, terminal);
   const auto is_help = [](std::string_view word) { return word == "--help" || word == "-h"; };

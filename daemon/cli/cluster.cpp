@@ -45,7 +45,7 @@ std::string render_plan(const Json& json) {
 }
 
 // Parses --add NAME[:WEIGHT]. NAME may be host:port, so a number above limits::plan_weight is read as a port.
-Json joining_member(const std::string& text) {
+Json parse_joining_member(const std::string& text) {
   const auto colon = text.rfind(':');
   if (colon == text.npos) return {{"name", text}, {"weight", 1}};
   const auto weight = parse_integer(text.substr(colon + 1));
@@ -55,7 +55,7 @@ Json joining_member(const std::string& text) {
 }
 
 // Describes in one line how evenly keys are distributed. `shares` has one item per member and sums to 1.
-std::string evenness(const std::vector<double>& shares) {
+std::string describe_evenness(const std::vector<double>& shares) {
   if (shares.empty()) return "no member is in the ring\n";
   const double mean = 1.0 / static_cast<double>(shares.size());
   double squares = 0;
@@ -113,7 +113,7 @@ void show_distribution(const Context& cli) {
     if (file) members.back().update({{"keys", keys}, {"share_of_keys", share}});
   }
   print(cli, Json{{"members", members}, {"keys", all}}.dump(), "members",
-        [&] { return table_of(members, columns) + "\n" + evenness(shares); });
+        [&] { return table_of(members, columns) + "\n" + describe_evenness(shares); });
 }
 
 }  // namespace
@@ -210,7 +210,7 @@ void ring(const Context& cli) {
 
 void plan(const Context& cli) {
   Json add = Json::array();
-  for (const std::string& text : cli.all("--add")) add.push_back(joining_member(text));
+  for (const std::string& text : cli.all("--add")) add.push_back(parse_joining_member(text));
   const auto remove = cli.all("--remove");
   if (add.empty() && remove.empty())
     throw Stop(usage, "specify the members to add or remove with --add NAME or --remove NAME");

@@ -17,7 +17,7 @@ constexpr std::string_view common_flags =
 )";
 
 // Appends to `out` a flag for each help line in `text`, such as "  -n, --owners N    show N owners".
-std::vector<Flag> with_flags(std::string_view text, std::vector<Flag> out = {}) {
+std::vector<Flag> append_flags_from_help(std::string_view text, std::vector<Flag> out = {}) {
   while (!text.empty()) {
     const std::string_view line = take_until(text, '\n');
     if (!line.starts_with("  -") && !line.starts_with("      --")) continue;
@@ -31,7 +31,8 @@ std::vector<Flag> with_flags(std::string_view text, std::vector<Flag> out = {}) 
   return out;
 }
 
-std::string unknown_flag(const Command& command, const std::vector<Flag>& flags, const std::string& name) {
+std::string unknown_flag_error(const Command& command, const std::vector<Flag>& flags,
+                               const std::string& name) {
   const std::string suggestion = config::suggest_flag(flags, name);
   return "unknown flag " + name + (suggestion.empty() ? "" : "; " + suggestion) + " (see `ringside " +
          std::string(command.name()) + " --help`)";
@@ -39,7 +40,7 @@ std::string unknown_flag(const Command& command, const std::vector<Flag>& flags,
 
 // Checks the number of arguments against the usage line: "KEY /path" needs 2, "[NAME]" 0 or 1, and "PEER..."
 // at least 1.
-void check_count(const Command& command, const std::vector<std::string>& words) {
+void check_argument_count(const Command& command, const std::vector<std::string>& words) {
   std::size_t least = 0, most = 0;
   for (const std::string& word : split(command.words(), ' ')) {
     if (word.starts_with('-')) break;
@@ -73,11 +74,11 @@ std::string_view Command::summary() const {
 }
 
 std::vector<Flag> Command::own_flags() const {
-  return with_flags(text);
+  return append_flags_from_help(text);
 }
 
 std::vector<Flag> Command::flags() const {
-  return with_flags(common_flags, own_flags());
+  return append_flags_from_help(common_flags, own_flags());
 }
 
 std::optional<std::string> Terminal::variable(std::string_view name) const {
@@ -134,7 +135,7 @@ Arguments parse_arguments(const Command& command, std::span<const char* const> a
   auto& others = command.settings ? parsed.rest : parsed.words;
   for (const auto& [flag, name, value, written] : line.tokens) {
     if (flag == nullptr && !name.empty() && !command.settings)
-      throw Stop(usage, unknown_flag(command, flags, name));
+      throw Stop(usage, unknown_flag_error(command, flags, name));
     if (flag == nullptr)
       others.push_back(written.front());
     else if (value || flag->value.empty())
@@ -147,7 +148,7 @@ Arguments parse_arguments(const Command& command, std::span<const char* const> a
   const std::string output = parsed.get("--output").value_or("table");
   if (std::ranges::find(output_formats, output) == output_formats.end())
     throw Stop(usage, "--output must be table, json or jsonl, not '" + output + "'");
-  if (!command.settings && !parsed.has("--help")) check_count(command, parsed.words);
+  if (!command.settings && !parsed.has("--help")) check_argument_count(command, parsed.words);
   return parsed;
 }
 

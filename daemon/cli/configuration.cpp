@@ -22,7 +22,7 @@ namespace ringside::cli {
 namespace {
 
 // Returns warnings about settings that are valid but probably unintended.
-std::vector<std::string> notes(const config::Config& config) {
+std::vector<std::string> configuration_warnings(const config::Config& config) {
   std::vector<std::string> all;
   if (auto note = config::routes_without_listener(config); !note.empty()) all.push_back(std::move(note));
   // Not an error, because a configuration is often validated on another machine or by another user.
@@ -64,7 +64,7 @@ HttpRequest read_request(const Context& cli, std::string& authority) {
 }
 
 // Returns the routes that are tried for the request, up to and including the first match.
-Json compared_routes(const http::RequestHead& head, const routes::Table& table) {
+Json routes_tried(const http::RequestHead& head, const routes::Table& table) {
   Json all = Json::array();
   routes::Values values;
   for (const auto& compiled : table.rules()) {
@@ -80,7 +80,7 @@ Json compared_routes(const http::RequestHead& head, const routes::Table& table) 
   return all;
 }
 
-Json limits_of(const routes::Decision& decision, const config::Config& config) {
+Json route_limits_json(const routes::Decision& decision, const config::Config& config) {
   const routes::Rule general{};
   const auto& rule = decision.matched == nullptr ? general : decision.matched->rule;
   Json limits;
@@ -137,7 +137,7 @@ Json explain_request(const Context& cli, const http::RequestHead& head, const co
   const auto forwarded = http::find(head.fields, "x-forwarded-for");
   routes::decide(head, config.ingress.hosts, table, forwarded.value_or("127.0.0.1"), decision, {body});
   Json out{{"method", head.method}, {"target", head.target}};
-  out["routes"] = decision.kind == Kind::wrong_host ? Json::array() : compared_routes(head, table);
+  out["routes"] = decision.kind == Kind::wrong_host ? Json::array() : routes_tried(head, table);
   for (std::size_t i = 0; i < decision.missed.size() && !decision.matched->rule.key.empty(); ++i)
     out["not_found"].push_back(decision.matched->rule.key[i] + ": the " + decision.missed[i] + " is missing");
   if (const auto response = cli.get("--response"))
@@ -176,7 +176,7 @@ Json explain_request(const Context& cli, const http::RequestHead& head, const co
                                                     : decision.matched->rule.key[decision.missed.size()];
       key = decision.text;
   }
-  out["limits"] = limits_of(decision, config);
+  out["limits"] = route_limits_json(decision, config);
   return out;
 }
 
@@ -247,7 +247,7 @@ void validate(const Context& cli) {
   if (const std::string fault = config::routes_without_listener(settings);
       !fault.empty() && settings.join.seeds.empty())
     throw Stop(usage, fault + ", which must then be reachable through join.seeds");
-  const auto found = notes(settings);
+  const auto found = configuration_warnings(settings);
   print(cli, Json{{"valid", true}, {"notes", found}}.dump(), "", [&] {
     return "the configuration is valid\n" +
            joined(found, "", [](auto& note) { return "note: " + note + "\n"; });

@@ -60,18 +60,18 @@ struct EventPrinter {
     std::string id{}, type{}, data{};
   };
   const Context& cli;
-  std::int64_t left;  // events still to print (--count)
-  Event next{};       // the event that is being received
+  std::int64_t events_left;  // events still to print (--count)
+  Event next{};              // the event that is being received
   std::string last_id{};
 
-  void take_line(std::string_view line) {
+  void handle_line(std::string_view line) {
     if (line.starts_with("id: ")) next.id = line.substr(4);
     if (line.starts_with("event: ")) next.type = line.substr(7);
     if (line.starts_with("data: ")) next.data = line.substr(6);
     if (!line.empty()) return;
     last_id = next.id;
     // The `reset` event, which carries the initial state, does not count towards --count.
-    if (next.type == "reset" || (!next.type.empty() && left-- > 0))
+    if (next.type == "reset" || (!next.type.empty() && events_left-- > 0))
       cli.out << format(Json::parse(next.data)) << "\n" << std::flush;
     next = {.id = last_id};
   }
@@ -96,15 +96,15 @@ void events(const Context& cli) {
   constexpr Millis no_limit = std::chrono::hours(10 * 365 * 24);
   const Instant end = cli.now() + cli.duration("--for", no_limit, Millis{1});
   EventPrinter printer{cli, cli.number("--count", std::numeric_limits<std::int64_t>::max(), 1)};
-  const auto over = [&] { return printer.left <= 0 || cli.now() >= end; };
+  const auto over = [&] { return printer.events_left <= 0 || cli.now() >= end; };
   const auto types = cli.get("--types");
   const std::string path = std::string("/v1/events?follow=") + (follow ? "true" : "false") +
                            (types ? "&types=" + http::percent_encode(*types) : std::string());
-  bool connected_before = false, warned = false;
+  bool connected_before = false, has_warned = false;
   const auto begin = [&](const HttpResponse& head) {
     if (!is_ok(head)) return false;
     connected_before = true;
-    warned = false;
+    has_warned = false;
     return true;
   };
   while (!connected_before || !over()) {
@@ -112,16 +112,17 @@ void events(const Context& cli) {
     if (!printer.last_id.empty()) request.fields.emplace_back("Last-Event-ID", printer.last_id);
     printer.next = {.id = printer.last_id};
     std::string buffer;
-    const auto take = [&](std::string_view piece) {
-      take_lines(buffer, piece, [&](std::string_view line) { printer.take_line(line); });
+    const auto on_body_piece = [&](std::string_view piece) {
+      take_lines(buffer, piece, [&](std::string_view line) { printer.handle_line(line); });
     };
-    const auto response = attempt(
-        [&] { return fetch(api, request, follow ? silence_max : ask_timeout, {begin, take, over, end}); });
+    const auto response = attempt([&] {
+      return fetch(api, request, follow ? silence_max : ask_timeout, {begin, on_body_piece, over, end});
+    });
     if (over() || (response && is_ok(*response) && !follow)) return;
     if (response && !is_ok(*response) && response->status != 503) throw failure_of(response);
     if (!follow || !connected_before)
       throw response ? Stop(failed, "the node has too many subscribers; try again later") : response.error();
-    if (!std::exchange(warned, true))
+    if (!std::exchange(has_warned, true))
       cli.err << "ringside: the connection to " << api.address.to_string() << " was closed; reconnecting\n"
               << std::flush;
     cli.sleep(std::min<Duration>(reconnect_delay, end - cli.now()));

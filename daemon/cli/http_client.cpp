@@ -66,10 +66,11 @@ HttpResponse fetch(const Endpoint& at, const HttpRequest& request, Millis timeou
   return Connection(at, timeout).ask(request, sink);
 }
 
-Connection::Connection(Endpoint at, Millis timeout) : at_(std::move(at)) {
+Connection::Connection(Endpoint at, Millis timeout) : endpoint_(std::move(at)) {
   set_timeout(timeout);
   if (const Error error = dial())
-    throw error == Errc::timed_out ? incomplete(error) : Stop(not_reachable, why_unreachable(error));
+    throw error == Errc::timed_out ? incomplete_response_error(error)
+                                   : Stop(not_reachable, why_unreachable(error));
 }
 
 void Connection::set_timeout(Millis timeout) {
@@ -78,27 +79,27 @@ void Connection::set_timeout(Millis timeout) {
 }
 
 HttpResponse Connection::ask(const HttpRequest& request, const Sink& sink) {
-  const Address& at = at_.address;
+  const Address& at = endpoint_.address;
   const std::string authority = at.is_unix() ? "localhost" : Address{at.host, at.port, ""}.to_string();
   http::RequestHead head = request.head(authority);
-  if (!at_.token.empty()) head.fields.insert(head.fields.begin(), {"Ringside-Token", at_.token});
+  if (!endpoint_.token.empty()) head.fields.insert(head.fields.begin(), {"Ringside-Token", endpoint_.token});
   std::string bytes;
   http1::write(bytes, head);
   // A send error is not fatal: a server that refuses a body may respond and close before reading all of it.
   const Error error = send(bytes + request.body.value_or(""));
-  if (error == Errc::timed_out) throw incomplete(error);
+  if (error == Errc::timed_out) throw incomplete_response_error(error);
   if (!error && !tls_) (void)wait_for(POLLIN);  // avoids a recv() before the response has arrived
   HttpResponse response = read_head(request.method == "HEAD");
   keep_alive_ = keep_alive_ && request.keep_alive;
-  const auto gather = [&](std::string_view piece) { response.body += piece; };
+  const auto buffer_piece = [&](std::string_view piece) { response.body += piece; };
   const bool to_sink = (!sink.head || sink.head(response)) && sink.body;
-  read_body(to_sink ? sink : Sink{.body = gather, .over = sink.over, .end = sink.end});
+  read_body(to_sink ? sink : Sink{.body = buffer_piece, .over = sink.over, .end = sink.end});
   return response;
 }
 
 // Connects to the first of the host's addresses that accepts. A slow address does not block the others.
 sys::error_code Connection::dial() {
-  const auto addresses = net::find_addresses(at_.address, deadline_ - Clock::now());
+  const auto addresses = net::find_addresses(endpoint_.address, deadline_ - Clock::now());
   Error error = Errc::timed_out;
   if (addresses.empty())
     return Clock::now() < deadline_ ? Error(EHOSTUNREACH, sys::system_category()) : error;
@@ -111,11 +112,11 @@ sys::error_code Connection::dial() {
   };
   const net::Connector connector(io, timers, addresses, deadline_ - Clock::now(), done);
   io.run();
-  return !error && at_.tls ? handshake() : error;
+  return !error && endpoint_.tls ? handshake() : error;
 }
 
 sys::error_code Connection::handshake() {
-  tls_ = at_.tls->dial_server(at_.address.host);
+  tls_ = endpoint_.tls->dial_server(endpoint_.address.host);
   for (;;) {
     if (const Error error = send({})) return error;  // sends pending TLS output, including a failure alert
     if (tls_->state() == TlsState::open) return {};
@@ -125,12 +126,12 @@ sys::error_code Connection::handshake() {
   }
 }
 
-HttpResponse Connection::read_head(bool to_head) {
+HttpResponse Connection::read_head(bool is_head_request) {
   http1::ResponseParser parser;
   for (int interim = 0; interim <= limits::interim_replies;) {
-    const auto step = parser.next(input_, to_head);
+    const auto step = parser.next(input_, is_head_request);
     if (const auto* refusal = std::get_if<http1::Refusal>(&step))
-      throw broken("does not speak HTTP (" + std::string(refusal->reason) + ")");
+      throw bad_server_error("does not speak HTTP (" + std::string(refusal->reason) + ")");
     if (const auto* complete = std::get_if<http1::Complete<http::ResponseHead>>(&step)) {
       const http::ResponseHead& head = *complete->head;
       HttpResponse response{.status = head.status, .reason = std::string(head.reason)};
@@ -141,10 +142,10 @@ HttpResponse Connection::read_head(bool to_head) {
       if (response.status >= 200) return response;
       ++interim;
     } else if (const Error error = read()) {
-      throw incomplete(error);
+      throw incomplete_response_error(error);
     }
   }
-  throw broken("sent too many interim responses");
+  throw bad_server_error("sent too many interim responses");
 }
 
 void Connection::read_body(const Sink& sink) {
@@ -153,7 +154,7 @@ void Connection::read_body(const Sink& sink) {
   while (!reader.finished()) {
     const auto step = reader.next(input_);
     if (const auto* refusal = std::get_if<http1::Refusal>(&step))
-      throw broken("sent a malformed body (" + std::string(refusal->reason) + ")");
+      throw bad_server_error("sent a malformed body (" + std::string(refusal->reason) + ")");
     const auto& piece = std::get<http1::BodyReader::Piece>(step);
     if (!piece.data.empty()) sink.body(piece.data);
     input_.erase(0, piece.consumed);
@@ -163,7 +164,8 @@ void Connection::read_body(const Sink& sink) {
       deadline_ = std::min(sink.end, Clock::now() + timeout_);
       const Error error = read();
       if (!error) continue;
-      if (!(error == boost::asio::error::eof && reader.at_eof()) && !over()) throw incomplete(error);
+      if (!(error == boost::asio::error::eof && reader.at_eof()) && !over())
+        throw incomplete_response_error(error);
     }
     keep_alive_ = false;
     break;
@@ -229,19 +231,20 @@ sys::error_code Connection::receive() {
   return {};
 }
 
-Stop Connection::incomplete(const Error& error) const {
-  if (error != Errc::timed_out) return broken("closed the connection before the response was complete");
-  return Stop(timed_out, at_.address.to_string() + " did not respond within " + print_duration(timeout_) +
-                             "; check its log");
+Stop Connection::incomplete_response_error(const Error& error) const {
+  if (error != Errc::timed_out)
+    return bad_server_error("closed the connection before the response was complete");
+  return Stop(timed_out, endpoint_.address.to_string() + " did not respond within " +
+                             print_duration(timeout_) + "; check its log");
 }
 
-Stop Connection::broken(std::string_view how) const {
-  return Stop(failed, "the server at " + at_.address.to_string() + " " + std::string(how) +
+Stop Connection::bad_server_error(std::string_view how) const {
+  return Stop(failed, "the server at " + endpoint_.address.to_string() + " " + std::string(how) +
                           "; check that this is a ringside API address (--addr or RINGSIDE_ADDR)");
 }
 
 std::string Connection::why_unreachable(const Error& error) const {
-  const Address& at = at_.address;
+  const Address& at = endpoint_.address;
   if (error == security::TlsErrc::untrusted)
     return at.to_string() + ": " + tls_->why() +
            "; pass the CA certificate with --ca-file or RINGSIDE_CA_FILE, and connect using a name that the "

@@ -67,6 +67,7 @@ class Connection {
   // Sets how long, from now, the response headers may take. The same timeout then applies to each piece of
   // the body.
   void set_timeout(Millis timeout);
+  // Sends the request and waits for its response.
   [[nodiscard]] HttpResponse ask(const HttpRequest&, const Sink& = {});
   [[nodiscard]] bool is_open() const { return keep_alive_; }  // the connection can take another request
 
@@ -78,13 +79,13 @@ class Connection {
   Error send(std::string_view);
   Error receive();  // reads from the socket into tls_ or input_
   Error read();     // appends plaintext to input_; returns eof at the end of the stream
-  HttpResponse read_head(bool to_head);
+  HttpResponse read_head(bool is_head_request);
   void read_body(const Sink&);
   [[nodiscard]] std::string why_unreachable(const Error&) const;
-  [[nodiscard]] Stop incomplete(const Error&) const;
-  [[nodiscard]] Stop broken(std::string_view how) const;
+  [[nodiscard]] Stop incomplete_response_error(const Error&) const;
+  [[nodiscard]] Stop bad_server_error(std::string_view how) const;
 
-  Endpoint at_;
+  Endpoint endpoint_;
   Millis timeout_{};
   Instant deadline_;
   run::Descriptor socket_;

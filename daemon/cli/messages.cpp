@@ -28,8 +28,8 @@ constexpr std::chrono::seconds outbox_max_wait{60};  // how long to wait for roo
 
 enum class Verb : bool { cancel, retry };
 
-HttpRequest request_for_messages(Verb verb, const std::string& key, const std::string& which) {
-  const std::string path = "/v1/messages/" + http::percent_encode(key) + "/" + which;
+HttpRequest request_for_messages(Verb verb, const std::string& key, const std::string& message_ids_text) {
+  const std::string path = "/v1/messages/" + http::percent_encode(key) + "/" + message_ids_text;
   return verb == Verb::cancel ? HttpRequest(path, "DELETE") : HttpRequest(path + "/retry", "POST");
 }
 
@@ -41,19 +41,21 @@ class BulkChange {
       : cli_(cli), verb_(verb), total_(listed.size()) {
     std::map<std::string, std::vector<std::string>> ids;
     for (const Json& item : listed) ids[listed_key(item)].push_back(item.at("id"));
-    for (auto& [key, its] : ids) std::ranges::sort(outboxes_.emplace_back(key, std::move(its)).second);
+    for (auto& [key, message_ids] : ids)
+      std::ranges::sort(outboxes_.emplace_back(key, std::move(message_ids)).second);
   }
 
   void run() {
     std::vector<std::future<void>> threads;
     while (threads.size() < std::min(outboxes_.size(), outboxes_at_once))
-      threads.push_back(std::async(std::launch::async, &BulkChange::work, this));
+      threads.push_back(std::async(std::launch::async, &BulkChange::change_outboxes, this));
     Progress progress(cli_);
     for (auto& thread : threads)
       while (thread.wait_for(std::chrono::seconds(1)) == std::future_status::timeout)
-        progress.show(so_far(), "");
-    progress.done(so_far() +
-                  (gone_ == 0 ? "" : "; " + std::to_string(gone_) + " had changed in the meantime"));
+        progress.show(progress_text(), "");
+    progress.done(progress_text() + (not_found_count_ == 0 ? ""
+                                                           : "; " + std::to_string(not_found_count_) +
+                                                                 " had changed in the meantime"));
     try {
       for (auto& thread : threads) thread.get();
     } catch (const Stop& stop) {
@@ -62,40 +64,40 @@ class BulkChange {
   }
 
  private:
-  [[nodiscard]] std::string so_far() const {
-    return (verb_ == Verb::cancel ? "cancelled " : "retried ") + std::to_string(done_) + " of " +
+  [[nodiscard]] std::string progress_text() const {
+    return (verb_ == Verb::cancel ? "cancelled " : "retried ") + std::to_string(changed_count_) + " of " +
            plural(total_, "message");
   }
 
-  void work() {
+  void change_outboxes() {
     std::optional<Connection> connection;
-    for (std::size_t i = next_++; i < outboxes_.size(); i = next_++)
-      change(connection, outboxes_[i].first, outboxes_[i].second);
+    for (std::size_t i = next_outbox_++; i < outboxes_.size(); i = next_outbox_++)
+      change_outbox(connection, outboxes_[i].first, outboxes_[i].second);
   }
 
   // Changes one outbox's messages in batches. Retried dead letters need room in the outbox, which only frees
   // up as messages are delivered. So a 429 is retried, with half the batch size in case the messages are
   // large.
-  void change(std::optional<Connection>& connection, const std::string& key,
-              std::span<const std::string> ids) {
+  void change_outbox(std::optional<Connection>& connection, const std::string& key,
+                     std::span<const std::string> ids) {
     std::size_t most = ids_per_call;
-    for (Instant moved = cli_.now(); !ids.empty();) {
+    for (Instant last_progress = cli_.now(); !ids.empty();) {
       const auto batch = ids.first(std::min(most, ids.size()));
       HttpRequest request = request_for_messages(verb_, key, joined(batch, ","));
       request.keep_alive = true;
       if (!connection || !connection->is_open()) connection.emplace(endpoint_, ask_timeout);
       connection->set_timeout(ask_timeout);
       const HttpResponse response = connection->ask(request);
-      if (response.status == 429 && cli_.now() < moved + outbox_max_wait) {
+      if (response.status == 429 && cli_.now() < last_progress + outbox_max_wait) {
         most = (most + 1) / 2;
         cli_.sleep(Millis(50));
         continue;
       }
       if (response.status != 404) body_of(response);
-      (response.status == 404 ? gone_ : done_) += batch.size();
+      (response.status == 404 ? not_found_count_ : changed_count_) += batch.size();
       ids = ids.subspan(batch.size());
       most = std::min(2 * most, ids_per_call);
-      moved = cli_.now();
+      last_progress = cli_.now();
     }
   }
 
@@ -104,7 +106,7 @@ class BulkChange {
   const Verb verb_;
   const std::size_t total_;
   std::vector<std::pair<std::string, std::vector<std::string>>> outboxes_;
-  std::atomic<std::size_t> next_ = 0, done_ = 0, gone_ = 0;
+  std::atomic<std::size_t> next_outbox_ = 0, changed_count_ = 0, not_found_count_ = 0;
 };
 
 Json list_filtered(const Context& cli) {
@@ -126,7 +128,7 @@ void confirm_cancellation(const Context& cli, std::size_t count) {
     throw Stop(failed, "nothing was cancelled; use --yes to skip the confirmation");
 }
 
-void act_on_one(const Context& cli, const std::string& flag) {
+void act_on_one_message(const Context& cli, const std::string& flag) {
   if (cli.words.empty())
     throw Stop(
         usage,
@@ -185,7 +187,7 @@ void messages(const Context& cli) {
     const bool is_for_path = flag == "--pause" || flag == "--resume";
     for (const std::string_view filter : message_filters)
       if (is_for_path || filter != "--receiver") cli.allow_one_of({filter, flag});
-    return is_for_path ? pause_or_resume(cli, flag) : act_on_one(cli, flag);
+    return is_for_path ? pause_or_resume(cli, flag) : act_on_one_message(cli, flag);
   }
 
   const Json listed = list_filtered(cli);

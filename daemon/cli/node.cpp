@@ -59,21 +59,21 @@ std::string check_members(const Json& page, std::int64_t wanted) {
 // A Condition: the node is ready, suspects no member, and has seen no member or ring change for stable_time.
 struct StabilityCheck {
   const Context& cli;
-  std::string seen{};  // members and ring at the previous poll; empty: that poll failed
+  std::string last_fingerprint{};  // members and ring at the previous poll; empty: that poll failed
   Instant since{};
 
   std::string operator()(const Endpoint& at, Millis timeout) {
     const Instant now = cli.now();
-    const std::string before = std::exchange(seen, "");
+    const std::string before = std::exchange(last_fingerprint, "");
     if (auto why_not = check_health("/v1/readyz", at, timeout); !why_not.empty()) return why_not;
     const Json page = read_members(at, timeout);
-    std::string view = text_at(page, "checksum");
+    std::string fingerprint = text_at(page, "checksum");
     for (const Json& member : page.at("members")) {
       if (member.at("status") == "suspect") return text_at(member, "name") + " is suspect";
-      view += member.at("in_ring").get<bool>() ? '1' : '0';
+      fingerprint += member.at("in_ring").get<bool>() ? '1' : '0';
     }
-    seen = view;
-    if (seen != before) since = now;
+    last_fingerprint = fingerprint;
+    if (last_fingerprint != before) since = now;
     if (now - since >= stable_time) return "";
     return "members or ring changed less than " + print_duration(stable_time) + " ago";
   }
@@ -91,9 +91,9 @@ Condition parse_condition(const Context& cli, const std::string& text) {
     const bool own_app_is_down = std::ranges::any_of(page.at("members"), [](const Json& member) {
       return member.at("self").get<bool>() && member.at("app") == "down";
     });
-    const std::string own =
+    const std::string own_reason =
         !why_not.empty() && own_app_is_down ? check_health("/v1/readyz", at, timeout) : "";
-    return own.empty() ? why_not : why_not + "; this member is " + own;
+    return own_reason.empty() ? why_not : why_not + "; this member is " + own_reason;
   };
 }
 
@@ -113,7 +113,7 @@ void get_labels(const Context& cli) {
 
 // Returns a report on whether the members that responded have the same checksums, or "" for a one-member
 // cluster.
-std::string agreement_of(const Json& cluster) {
+std::string render_agreement(const Json& cluster) {
   if (cluster.at("asked") == 1) return {};
   Json answered = Json::array();
   for (const Json& member : cluster.at("members")) {
@@ -125,8 +125,8 @@ std::string agreement_of(const Json& cluster) {
          " members responded\n";
 }
 
-std::string state_of_cluster(const Json& cluster) {
-  return render_long_waits(cluster) + agreement_of(cluster);
+std::string render_cluster_state(const Json& cluster) {
+  return render_long_waits(cluster) + render_agreement(cluster);
 }
 
 std::string change_line(const Json& change) {
@@ -157,9 +157,9 @@ std::string drained_text(const Json& drain) {
          "; `ringside drain --cancel` returns the node to the ring";
 }
 
-// Sends the request `start` and shows the drain's progress until the node is drained. If `leaves` is true,
-// continues until the node stops responding.
-void follow_drain(const Context& cli, const HttpRequest& start, bool leaves) {
+// Sends the request `start` and shows the drain's progress until the node is drained. If `is_leaving` is
+// true, continues until the node stops responding.
+void follow_drain(const Context& cli, const HttpRequest& start, bool is_leaving) {
   const Endpoint api = api_address(cli);
   std::string body = body_of(fetch(api, start));
   Progress progress(cli);
@@ -170,14 +170,14 @@ void follow_drain(const Context& cli, const HttpRequest& start, bool leaves) {
       progress.done("");
       throw Stop(failed, "the drain was cancelled");
     }
-    if (state == "drained" && !leaves) {
+    if (state == "drained" && !is_leaving) {
       progress.done(drained_text(drain));
       break;
     }
     progress.show(progress_text(drain), text_at(drain, "left") + " left");
     cli.sleep(drain_poll_interval);
     auto response = attempt([&] { return fetch(api, {"/v1/drain"}); });
-    if (!response && leaves) {
+    if (!response && is_leaving) {
       progress.done("left: the node no longer accepts requests, and its daemon is stopping");
       break;
     }
@@ -205,7 +205,7 @@ void status(const Context& cli) {
   else if (all.size() > 1)
     cli.out << render_self(all.front()) << "\n" << agreement.text;
   else
-    cli.out << render_self(all.front()) << state_of_cluster(ask(cli, {"/v1/cluster"}));
+    cli.out << render_self(all.front()) << render_cluster_state(ask(cli, {"/v1/cluster"}));
   if (!agreement.agrees) throw Stop(failed);
 }
 
@@ -214,18 +214,18 @@ void wait(const Context& cli) {
   const Condition condition = parse_condition(cli, cli.get("--for").value_or("ready"));
   const Millis timeout = cli.duration("--timeout", Millis{30'000});
   const Instant deadline = cli.now() + timeout;
-  for (std::string printed;; cli.sleep(poll_interval)) {
+  for (std::string printed_reason;; cli.sleep(poll_interval)) {
     const auto left = std::chrono::ceil<Millis>(deadline - cli.now());
     const auto checked = attempt([&] { return condition(at, std::clamp(left, Millis{1}, ask_timeout)); });
     // A failed request does not end the wait, because the node may not have started yet.
     std::string why_not = checked ? *checked : checked.error().what();
     const bool cut_short = !checked && checked.error().code() == timed_out && left < slow_poll;
-    if (cut_short && !printed.empty()) why_not = printed;
+    if (cut_short && !printed_reason.empty()) why_not = printed_reason;
     if (why_not.empty()) return;
     // The "not reachable" error ends with advice after a semicolon. Cut that off, because it would be
     // misleading while the daemon is still starting.
     const bool is_absent = !checked && checked.error().code() == not_reachable;
-    if (std::exchange(printed, why_not) != why_not)
+    if (std::exchange(printed_reason, why_not) != why_not)
       cli.err << "waiting: " << why_not.substr(0, is_absent ? why_not.find("; ") : why_not.npos) << "\n"
               << std::flush;
     if (cli.now() + poll_interval >= deadline)

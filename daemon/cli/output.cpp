@@ -14,7 +14,7 @@ namespace ringside::cli {
 namespace {
 
 // Returns the number of characters rather than bytes, since UTF-8 continuation bytes don't take up a column.
-std::size_t width(const std::string& text) {
+std::size_t display_width(const std::string& text) {
   return static_cast<std::size_t>(std::ranges::count_if(text, [](char c) { return (c & 0xC0) != 0x80; }));
 }
 
@@ -84,13 +84,13 @@ std::string table(const std::vector<std::vector<std::string>>& rows) {
   std::vector<std::size_t> widths;
   for (const auto& row : rows) {
     widths.resize(std::max(widths.size(), row.size()));
-    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], width(row[i]));
+    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], display_width(row[i]));
   }
   std::string out;
   for (const auto& row : rows) {
     std::string line;
     for (std::size_t i = 0; i < row.size(); ++i)
-      line += printable(row[i]) + std::string(widths[i] - width(row[i]) + 2, ' ');
+      line += printable(row[i]) + std::string(widths[i] - display_width(row[i]) + 2, ' ');
     line.erase(line.find_last_not_of(' ') + 1);
     out += line + "\n";
   }
@@ -109,10 +109,11 @@ std::string plural(std::uint64_t count, const std::string& what) {
 
 void take_lines(std::string& buffer, std::string_view piece,
                 const std::function<void(std::string_view)>& line) {
-  const std::size_t known = buffer.size();  // the buffered bytes have no newline, so the search skips them
+  const std::size_t searched_bytes =
+      buffer.size();  // the buffered bytes have no newline, so the search skips them
   buffer += piece;
   std::size_t begin = 0;
-  for (auto end = buffer.find('\n', known); end != buffer.npos; end = buffer.find('\n', begin)) {
+  for (auto end = buffer.find('\n', searched_bytes); end != buffer.npos; end = buffer.find('\n', begin)) {
     line(std::string_view(buffer).substr(begin, end - begin));
     begin = end + 1;
   }

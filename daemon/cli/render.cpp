@@ -12,7 +12,7 @@ namespace ringside::cli {
 namespace {
 
 // Joins an array of strings with commas. Returns `otherwise` if the array is empty.
-std::string list_or(const Json& list, const char* otherwise) {
+std::string join_or_default(const Json& list, const char* otherwise) {
   return list.empty() ? otherwise : joined(list.get<std::vector<std::string>>(), ", ");
 }
 
@@ -66,7 +66,7 @@ std::string health_line(const Json& health) {
 }
 
 // Lists the features that are not off.
-std::string features(const Json& all) {
+std::string enabled_features_text(const Json& all) {
   std::string out;
   for (const auto& [name, how] : all.items())
     if (how != "off")
@@ -74,7 +74,7 @@ std::string features(const Json& all) {
   return out.empty() ? "no optional features" : out;
 }
 
-std::string by_status(const Json& counts) {
+std::string status_counts_text(const Json& counts) {
   std::string out;
   for (const auto& [status, count] : counts.items())
     if (count != 0) out += (out.empty() ? "" : ", ") + count.dump() + " " + status;
@@ -87,11 +87,11 @@ std::string duration_at(const Json& json, const char* field) {
 }
 
 // Returns the key of a `slow_keys` item, followed by "..." if the node has truncated it.
-std::string slow_key(const Json& item) {
+std::string slow_key_text(const Json& item) {
   return text_at(item, "key") + (item.at("bytes").get<std::size_t>() > limits::hot_key_bytes ? "..." : "");
 }
 
-std::string recent_line(const Json& recent) {
+std::string recent_load_line(const Json& recent) {
   if (recent.is_null()) return "no requests in the last few seconds";
   return plural(recent.at("requests").get<std::uint64_t>(), "request") + " in the last few seconds at " +
          text_at(recent, "node") + "; mean wait " + duration_at(recent, "waited_ms") + ", app " +
@@ -99,15 +99,15 @@ std::string recent_line(const Json& recent) {
          duration_at(recent, "longest_ms");
 }
 
-Column::Cell time_at(const char* field) {
+Column::Cell duration_cell(const char* field) {
   return [field](const Json& row) { return duration_at(row, field); };
 }
 
 std::string render_requests(const Json& requests) {
   return table_of(requests, {{"NODE", "node"},
                              {"STEP", "step"},
-                             {"IN STEP", time_at("step_ms")},
-                             {"AGE", time_at("age_ms")},
+                             {"IN STEP", duration_cell("step_ms")},
+                             {"AGE", duration_cell("age_ms")},
                              {"METHOD", "method"},
                              {"PATH", "path"},
                              {"REQUEST ID", "request_id"}});
@@ -127,8 +127,8 @@ std::string render_turns(const Json& turns) {
                           {"METHOD", "method"},
                           {"PATH", "path"},
                           {"STATUS", status},
-                          {"TOOK", time_at("took_ms")},
-                          {"WAITED", time_at("waited_ms")},
+                          {"TOOK", duration_cell("took_ms")},
+                          {"WAITED", duration_cell("waited_ms")},
                           {"NODE", "node"},
                           {"VERSION", version},
                           {"REQUEST ID", "request_id"}});
@@ -148,8 +148,8 @@ std::string render_key_summary(const Json& json) {
   rows.push_back({"alarm", json.contains("alarm_error") ? "unknown: " + text_at(json, "alarm_error")
                                                         : text_or(json, "alarm", "none")});
   rows.push_back({"now", text_at(json, "running") + " running, " + text_at(json, "waiting") + " waiting"});
-  rows.push_back({"recent", recent_line(json.at("recent"))});
-  if (!json.at("silent").empty()) rows.push_back({"no answer", list_or(json.at("silent"), "")});
+  rows.push_back({"recent", recent_load_line(json.at("recent"))});
+  if (!json.at("silent").empty()) rows.push_back({"no answer", join_or_default(json.at("silent"), "")});
   return table(rows);
 }
 
@@ -177,7 +177,8 @@ std::string render_members(const Json& members, bool wide) {
 
 std::string render_keyring(const Json& keyring) {
   const auto accepted = [](const Json& node) {
-    return node.at("ok") == true ? list_or(node.at("keys"), "nothing") : "failed: " + text_at(node, "reason");
+    return node.at("ok") == true ? join_or_default(node.at("keys"), "nothing")
+                                 : "failed: " + text_at(node, "reason");
   };
   const auto primary = [](const Json& node) {
     return node.at("ok") == true ? text_at(node, "primary") : "-";
@@ -258,7 +259,7 @@ std::string render_inspection(const Json& json, std::span<const InspectedList> o
 }
 
 std::string render_slow_keys(const Json& keys) {
-  return table_of(keys, {{"KEY", slow_key},
+  return table_of(keys, {{"KEY", slow_key_text},
                          {"NODE", "node"},
                          {"REQUESTS", "requests"},
                          {"WAITING", "waiting"},
@@ -280,7 +281,7 @@ std::string render_long_waits(const Json& cluster) {
     const Json& keys = report.at("slow_keys");
     const auto worst = std::ranges::max_element(keys, {}, wait_of);
     const bool has_key = worst != keys.end() && wait_of(*worst) == wait_of(report);
-    rows.push_back({"warning", "requests" + (has_key ? " for " + quote(slow_key(*worst)) : "") +
+    rows.push_back({"warning", "requests" + (has_key ? " for " + quote(slow_key_text(*worst)) : "") +
                                    " have waited up to " + duration_at(report, "longest_wait_ms") + " at " +
                                    text_at(member, "name") + "; `ringside top` lists the slow keys"});
   }
@@ -305,9 +306,9 @@ std::string render_partitions(const Json& json) {
   std::vector<std::vector<std::string>> rows{{"CHECKSUM", "COUNT", "MEMBERS"}};
   for (const Json& group : json.at("groups"))
     rows.push_back({text_at(group, "checksum"), std::to_string(group.at("members").size()),
-                    list_or(group.at("members"), "none")});
+                    join_or_default(group.at("members"), "none")});
   if (const Json& silent = json.at("silent"); !silent.empty())
-    rows.push_back({"no answer", std::to_string(silent.size()), list_or(silent, "none")});
+    rows.push_back({"no answer", std::to_string(silent.size()), join_or_default(silent, "none")});
   const bool agree = json.at("agree") == true;
   std::string text =
       table(rows) +
@@ -328,18 +329,18 @@ std::string render_self(const Json& json) {
       {"ring", "version " + text_at(ring, "version") + ", checksum " + text_at(ring, "checksum") + ", " +
                    plural(ring.at("members").get<std::size_t>(), "member") + ", " + text_at(ring, "points") +
                    " points each"},
-      {"members", by_status(json.at("membership").at("by_status")) + ", checksum " +
+      {"members", status_counts_text(json.at("membership").at("by_status")) + ", checksum " +
                       text_at(json.at("membership"), "checksum")},
       {"app", app_line(json.at("app"))},
       {"health", health_line(json.at("local_health"))},
-      {"api", list_or(json.at("api_listeners"), "none")},
+      {"api", join_or_default(json.at("api_listeners"), "none")},
       {"process", "ringside " + text_at(json, "ringside_version") + ", pid " + text_at(json, "pid") +
                       ", up " + text_at(json, "uptime")},
   };
   if (json.contains("io")) rows.push_back({"io", text_at(json, "io")});
   if (json.contains("config_digest"))
-    rows.push_back(
-        {"config", "digest " + text_at(json, "config_digest") + "; " + features(json.at("features"))});
+    rows.push_back({"config", "digest " + text_at(json, "config_digest") + "; " +
+                                  enabled_features_text(json.at("features"))});
   if (ring.at("members") == 0 && json.at("app").value("state", "") == "down")
     rows.push_back({"warning", "no member has an app that is up, so requests fail and messages wait"});
   for (const Json& warning : json.at("warnings")) rows.push_back({"warning", text_at(warning, "detail")});

@@ -18,17 +18,17 @@ namespace ringside::cli {
 namespace {
 
 // Whether the HTTP client writes this header itself. A second copy would make the request ambiguous.
-bool is_framing(std::string_view name) {
+bool is_framing_header(std::string_view name) {
   return std::ranges::any_of(std::array{"host", "content-length", "transfer-encoding", "connection"},
-                             [&](const char* own) { return http::equals_ignore_case(name, own); });
+                             [&](const char* reserved) { return http::equals_ignore_case(name, reserved); });
 }
 
 // Applies -X, -H and -d to the request. Throws Stop if they are malformed.
-HttpRequest with_content(const Context& cli, HttpRequest request) {
+HttpRequest with_request_flags(const Context& cli, HttpRequest request) {
   request.fields = header_flags(cli);
   bool has_type = false;
   for (const auto& [name, value] : request.fields) {
-    if (is_framing(name)) throw Stop(usage, "-H cannot set " + name + ": ringside sets it itself");
+    if (is_framing_header(name)) throw Stop(usage, "-H cannot set " + name + ": ringside sets it itself");
     has_type = has_type || http::equals_ignore_case(name, "Content-Type");
   }
   if (const auto data = cli.get("--data")) request.body = read_data(cli, *data);
@@ -45,7 +45,7 @@ HttpRequest build_request(const Context& cli, const std::string& prefix = "/v1/r
   if (!path.starts_with('/')) throw Stop(usage, "the path must begin with a slash: /" + path);
   if (std::ranges::any_of(path, [](char c) { return static_cast<unsigned char>(c) <= ' ' || c == 0x7F; }))
     throw Stop(usage, "the path contains a space or control character; percent-encode it (a space is %20)");
-  return with_content(cli, {prefix + http::percent_encode(key) + path});
+  return with_request_flags(cli, {prefix + http::percent_encode(key) + path});
 }
 
 void print_head(std::ostream& out, const HttpResponse& head) {
@@ -62,7 +62,7 @@ void print_ringside_fields(std::ostream& err, const HttpResponse& head) {
 }
 
 Json scatter_body(const Context& cli, Millis timeout) {
-  HttpRequest request = with_content(cli, {cli.words.back()});
+  HttpRequest request = with_request_flags(cli, {cli.words.back()});
   if (cli.words.size() == 2) {
     if (cli.has("--request")) throw Stop(usage, "the method is given twice; leave out -X");
     request.method = cli.words.front();
@@ -99,6 +99,7 @@ std::string response_text(const Json& line) {
   return text + (is_long ? "\n" : " ") + body + (line.contains("cut") ? " (truncated)\n" : "\n");
 }
 
+// Prints the JSON lines that POST /v1/scatter returns, one for each app's response.
 struct ResponsePrinter {
   const Context& cli;
   bool json = !wants_text(cli);
@@ -197,11 +198,11 @@ void ask_apps(const Context& cli) {
     return head.status == 200;
   };
   std::string buffer;
-  const auto take = [&](std::string_view piece) {
+  const auto on_body_piece = [&](std::string_view piece) {
     if (printer.json) cli.out << piece << std::flush;
     take_lines(buffer, piece, [&](std::string_view line) { printer.print_line(Json::parse(line)); });
   };
-  const auto response = fetch(api_address(cli), request, timeout + ask_timeout, {begin, take});
+  const auto response = fetch(api_address(cli), request, timeout + ask_timeout, {begin, on_body_piece});
   if (response.status != 200) throw failure_of(response);
   if (!printer.complete) throw Stop(failed);
 }

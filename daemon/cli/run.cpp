@@ -42,16 +42,16 @@ class Runner {
   // Returns when daemon and app have ended. The result is the app's exit code, 128 + n if signal n ended the
   // app, 126 or 127 if the app could not be started, or 125 if the daemon failed.
   int supervise() {
-    const run::Descriptor signals = run::take_signals(supervised_signals);
+    const run::Descriptor signals = run::open_signal_fd(supervised_signals);
     // Adopts the app's orphaned processes, so that this process can end them with the app and reap them.
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
     // The guard kills the app's process group if this process is killed. It needs the slot's lock, which the
     // daemon also inherits. PID 1 needs no guard, because its exit kills the whole container.
     if (daemon_command_.inherited >= 0 && ::getpid() != 1) guard_.emplace(daemon_command_.inherited);
-    step(&run::Supervisor::start);
-    while (!code_) wait(signals);
-    if (app_ != 0) run::signal_group(app_, SIGKILL);
-    return *code_;
+    step_supervisor(&run::Supervisor::start);
+    while (!exit_code_) wait(signals);
+    if (app_pid_ != 0) run::signal_group(app_pid_, SIGKILL);
+    return *exit_code_;
   }
 
  private:
@@ -60,48 +60,48 @@ class Runner {
                                   {slot_ == nullptr ? -1 : slot_->watch(), POLLIN, 0}};
     run::poll_until(sources, std::min(supervisor_.next_deadline(), group_deadline_));
     if (sources[0].revents != 0)
-      run::read_signals(signals, std::bind_front(&Runner::on_end, this),
-                        [this](int number) { step(&run::Supervisor::on_signal, number); });
+      run::read_signals(signals, std::bind_front(&Runner::on_process_exit, this),
+                        [this](int number) { step_supervisor(&run::Supervisor::on_signal, number); });
     if (sources[1].revents != 0) {
       slot_->drain_watch();
       slot_->write_seeds();
     }
-    if (group_deadline_ <= Clock::now()) app_is_gone();
-    if (supervisor_.next_deadline() <= Clock::now()) step(&run::Supervisor::on_deadline);
+    if (group_deadline_ <= Clock::now()) report_app_exit();
+    if (supervisor_.next_deadline() <= Clock::now()) step_supervisor(&run::Supervisor::on_deadline);
   }
 
-  void on_end(pid_t pid, run::End end) {
-    if (pid == daemon_) {
-      daemon_ = 0;
-      step(&run::Supervisor::on_ended, Child::daemon, end);
-    } else if (pid == app_) {
+  void on_process_exit(pid_t pid, run::End end) {
+    if (pid == daemon_pid_) {
+      daemon_pid_ = 0;
+      step_supervisor(&run::Supervisor::on_ended, Child::daemon, end);
+    } else if (pid == app_pid_) {
       app_end_ = end;
     }
-    if (app_end_) end_of_app();
+    if (app_end_) await_app_group();
   }
 
   // Called once the app's first process has ended. Waits for the rest of its group, because a shell that gets
   // SIGTERM does not wait for its child. If the app was not told to exit, the rest of the group is killed.
-  void end_of_app() {
-    if (!run::group_lives(app_)) return app_is_gone();
+  void await_app_group() {
+    if (!run::is_group_alive(app_pid_)) return report_app_exit();
     if (!app_stopping_) kill_app();
     if (app_killed_ && group_deadline_ == never) group_deadline_ = Clock::now() + group_end_time;
   }
 
   void kill_app() {
     app_stopping_ = app_killed_ = true;
-    run::signal_group(app_, SIGKILL);
+    run::signal_group(app_pid_, SIGKILL);
   }
 
-  void app_is_gone() {
-    app_ = 0;
+  void report_app_exit() {
+    app_pid_ = 0;
     if (guard_) guard_->watch(0);
     group_deadline_ = never;
-    step(&run::Supervisor::on_ended, Child::app, *std::exchange(app_end_, std::nullopt));
+    step_supervisor(&run::Supervisor::on_ended, Child::app, *std::exchange(app_end_, std::nullopt));
   }
 
   // Passes one input to the supervisor, and performs the actions that it returns.
-  void step(auto input, auto... values) {
+  void step_supervisor(auto input, auto... values) {
     run::Outbox out;
     (supervisor_.*input)(Clock::now(), values..., out);
     for (const run::Action& action : out)
@@ -114,29 +114,31 @@ class Runner {
     const auto started = run::start_process(command);
     if (!started) {
       perform(run::Say{command.words.front() + " cannot be started: " + started.error().message()});
-      return step(&run::Supervisor::on_ended, start.child, run::End{run::code_of(started.error()), false});
+      return step_supervisor(&run::Supervisor::on_ended, start.child,
+                             run::End{run::code_of(started.error()), false});
     }
-    (is_daemon ? daemon_ : app_) = *started;
+    (is_daemon ? daemon_pid_ : app_pid_) = *started;
     if (is_daemon) return;
     app_stopping_ = app_killed_ = false;
-    if (guard_) guard_->watch(app_);
+    if (guard_) guard_->watch(app_pid_);
   }
 
   void perform(const run::Signal& signal) {
-    if (signal.child == Child::daemon && daemon_ != 0) ::kill(daemon_, signal.number);
-    if (signal.child == Child::daemon || app_ == 0) return;
+    if (signal.child == Child::daemon && daemon_pid_ != 0) ::kill(daemon_pid_, signal.number);
+    if (signal.child == Child::daemon || app_pid_ == 0) return;
     if (signal.number == SIGKILL) {
       kill_app();
-      if (app_end_) end_of_app();
+      if (app_end_) await_app_group();
       return;
     }
     app_stopping_ = app_stopping_ || signal.number == SIGTERM;
-    ::kill(signal.number == SIGTERM ? -app_ : app_, signal.number);  // SIGTERM goes to the whole group
+    ::kill(signal.number == SIGTERM ? -app_pid_ : app_pid_,
+           signal.number);  // SIGTERM goes to the whole group
   }
 
   void perform(const run::Say& say) { err_ << "ringside: " << say.text << "\n" << std::flush; }
 
-  void perform(const run::Exit& exit) { code_ = exit.code; }
+  void perform(const run::Exit& exit) { exit_code_ = exit.code; }
 
   const run::Command& daemon_command_;
   const run::Command& app_command_;
@@ -144,14 +146,14 @@ class Runner {
   run::Slot* slot_;
   std::ostream& err_;
   std::optional<run::GroupGuard> guard_;
-  pid_t daemon_ = 0, app_ = 0;
+  pid_t daemon_pid_ = 0, app_pid_ = 0;
   bool app_stopping_ = false;  // the app was told to exit
   bool app_killed_ = false;
   std::optional<run::End> app_end_;  // exit status of the app's first process, kept until its group ends
   // When to stop waiting for a killed app's process group to disappear. A deadline is needed because a zombie
   // stays in the group until its parent reaps it, and that parent may not be this process.
   Instant group_deadline_ = never;
-  std::optional<int> code_;
+  std::optional<int> exit_code_;
 };
 
 // Returns the app id, and the group name by which this machine's instances find each other. Both are `app_id`
@@ -165,8 +167,8 @@ std::pair<std::string, std::string> app_id_and_group(const std::string& app_id) 
   return {id, id + "-" + security::hex(std::span(digest).first<4>())};
 }
 
-void print_start(const Context& cli, const std::string& app_id, const run::Plan& plan,
-                 const config::Loaded& loaded, const run::Slot* slot) {
+void print_start_message(const Context& cli, const std::string& app_id, const run::Plan& plan,
+                         const config::Loaded& loaded, const run::Slot* slot) {
   const std::string& peer = run::is_set(loaded, "listen.peer") ? loaded.config.listen.peer : plan.peer;
   cli.err << "ringside: " << plan.name << ", an instance of " << app_id << "; API " << plan.api << ", peers "
           << peer << ", app " << plan.app << plan.note << "\n";
@@ -210,27 +212,27 @@ void run_with_app(const Context& cli) {
       cli.err << "ringside: cannot save data for the next start: " << folder.error() << "\n";
   }
   // The other instances on this machine are the seeds, unless the user has set some.
-  run::Slot* const found_by = slot && !run::is_set(loaded, "join.seeds") ? &*slot : nullptr;
+  run::Slot* const seed_slot = slot && !run::is_set(loaded, "join.seeds") ? &*slot : nullptr;
   const auto is_free = [&](std::uint16_t port) {
     return run::port_is_free(port) && (!slot || slot->reserve(port));
   };
-  const auto plan =
-      plan_instance({cli.rest, loaded, cli.environment, id, group, run::host_name(),
-                     slot ? slot->number() : 1, found_by != nullptr ? found_by->seeds_file() : "", data_dir},
-                    {is_free, run::free_port});
+  const auto plan = plan_instance(
+      {cli.rest, loaded, cli.environment, id, group, run::host_name(), slot ? slot->number() : 1,
+       seed_slot != nullptr ? seed_slot->seeds_file() : "", data_dir},
+      {is_free, run::free_port});
   const run::Command app{value_of(run::app_command(cli.command, plan)), plan.app_environment, SIGTERM};
-  if (slot) slot->announce(plan.name, found_by != nullptr ? plan.peer : "", plan.api);
-  if (found_by != nullptr) found_by->write_seeds();
-  print_start(cli, id, plan, loaded, found_by);
+  if (slot) slot->announce(plan.name, seed_slot != nullptr ? plan.peer : "", plan.api);
+  if (seed_slot != nullptr) seed_slot->write_seeds();
+  print_start_message(cli, id, plan, loaded, seed_slot);
 
   // If this process is killed, the app dies too. The daemon then gets SIGQUIT, so that it leaves without
   // draining and frees its ports.
-  run::Command daemon{{run::own_program(), "agent"}, cli.environment, SIGQUIT};
+  run::Command daemon{{run::own_executable_path(), "agent"}, cli.environment, SIGQUIT};
   if (slot) daemon.inherited = slot->daemon_lock();
   daemon.words.insert(daemon.words.end(), plan.daemon_arguments.begin(), plan.daemon_arguments.end());
   const run::Supervisor::Settings settings{cli.has("--restart"), loaded.config.drain.timeout,
                                            loaded.config.app.grace};
-  throw Stop(Exit{Runner(daemon, app, settings, found_by, cli.err).supervise()});
+  throw Stop(Exit{Runner(daemon, app, settings, seed_slot, cli.err).supervise()});
 }
 
 }  // namespace ringside::cli

@@ -18,9 +18,9 @@ void write_file(const Context& cli, const std::string& path, const std::string& 
   cli.out << path << "\n";
 }
 
-void write_identity(const Context& cli, const std::string& stem, const security::Identity& made) {
-  write_file(cli, stem + "-key.pem", made.key, 0600);
-  write_file(cli, stem + ".pem", made.certificate, 0644);
+void write_identity(const Context& cli, const std::string& stem, const security::Identity& identity) {
+  write_file(cli, stem + "-key.pem", identity.key, 0600);
+  write_file(cli, stem + ".pem", identity.certificate, 0644);
 }
 
 security::ClusterKey read_single_key(const std::string& file) {
@@ -37,7 +37,7 @@ std::string key_id(const std::string& text) {
   return is_id ? text : read_single_key(text).id;
 }
 
-HttpRequest install_call(const Context& cli) {
+HttpRequest install_key_request(const Context& cli) {
   const auto key = read_single_key(cli.words[1]);
   const Endpoint api = api_address(cli);
   if (!api.tls && !api.address.is_loopback())
@@ -50,12 +50,12 @@ HttpRequest install_call(const Context& cli) {
 // so that a service can run the command at each start.
 void write_secret(const Context& cli, const std::string& text) {
   const auto file = cli.get("--to");
-  struct stat there{};
+  struct stat existing{};
   if (!file)
     cli.out << text;
-  else if (::stat(file->c_str(), &there) != 0)
+  else if (::stat(file->c_str(), &existing) != 0)
     write_file(cli, *file, text, 0600);
-  else if (there.st_size == 0)
+  else if (existing.st_size == 0)
     throw Stop(failed, *file + " exists and is empty; remove it");
 }
 
@@ -87,8 +87,8 @@ void cert(const Context& cli) {
   const auto certificate = security::read_public_file(folder + "ca.pem");
   if (!certificate) throw Stop(failed, certificate.error() + "; `ringside cert ca` creates it");
   const auto key = value_of(security::read_secret_file(folder + "ca-key.pem"), failed);
-  const auto made = value_of(security::make_member({certificate->text, key.text}, name, days), failed);
-  write_identity(cli, folder + name, made);
+  const auto identity = value_of(security::make_member({certificate->text, key.text}, name, days), failed);
+  write_identity(cli, folder + name, identity);
 }
 
 void keyring(const Context& cli) {
@@ -99,7 +99,7 @@ void keyring(const Context& cli) {
         usage,
         "use `ringside keyring list`, or `ringside keyring install|use|remove` with the file or id of a key");
   const HttpRequest call = what == "list"      ? HttpRequest{"/v1/keyring"}
-                           : what == "install" ? install_call(cli)
+                           : what == "install" ? install_key_request(cli)
                            : what == "use"
                                ? HttpRequest{"/v1/keyring/primary", "PUT", {{"id", key_id(cli.words[1])}}}
                                : HttpRequest{"/v1/keyring/" + key_id(cli.words[1]), "DELETE"};

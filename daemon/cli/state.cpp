@@ -64,6 +64,7 @@ void list_all(const Context& cli, const std::string& path, const char* field,
 
 // --- removal
 
+// One of the listings of GET /v1/state: the JSON array that holds its keys, and its extra query parameters.
 struct KeyList {
   const char *field, *parameters;
 
@@ -100,7 +101,7 @@ void remove_key(const Context& cli, const std::string& key) {
 }
 
 // Removes the key even if it isn't listed, because it may have a change that hasn't reached the store yet.
-void remove_one(const Context& cli) {
+void remove_named_key(const Context& cli) {
   const std::string& key = key_argument(cli, 1, "rm [--all] KEY, or rm [--all] --prefix PREFIX");
   const std::string incoming = "receiver=" + http::percent_encode(key);
   const bool had_state = may_be_listed(cli, keys_to_remove(cli), key) ||
@@ -170,13 +171,13 @@ void check_store(const Context& cli) {
     if (const auto opened = store::open(options); !opened)
       findings.push_back({store::Finding::Level::error, opened.error().text});
   if (findings.empty()) findings = store::check(options);
-  bool is_fit = true;
+  bool is_usable = true;
   for (const auto& [level, text] : findings) {
     constexpr std::array names{"ok       ", "warning  ", "error    "};
     cli.out << names[static_cast<std::size_t>(level)] << text << "\n";
-    is_fit = is_fit && level != store::Finding::Level::error;
+    is_usable = is_usable && level != store::Finding::Level::error;
   }
-  if (!is_fit) throw Stop(failed, "the store is not usable");
+  if (!is_usable) throw Stop(failed, "the store is not usable");
 }
 
 // Returns the subcommands that a flag applies to, parsed from help text such as "with check and copy: ...;
@@ -232,9 +233,9 @@ WallTime time_of(store::Store& store) {
 }
 
 bool has_state(const keys::Row& row, WallTime now) {
-  const auto lasts = [now](const keys::Parts::Entry& each) { return each.part->lasts_until() > now; };
+  const auto is_unexpired = [now](const keys::Parts::Entry& each) { return each.part->lasts_until() > now; };
   return row.value_at(now) != nullptr || row.alarm != WallTime{} ||
-         std::ranges::any_of(row.parts.entries(), lasts);
+         std::ranges::any_of(row.parts.entries(), is_unexpired);
 }
 
 void write_all(store::Store& to, std::span<const keys::Write> writes, WallTime now) {
@@ -285,7 +286,7 @@ void state(const Context& cli) {
   reject_flags_of_other_subcommands(cli, what);
   if (what == "get") return get_value(cli);
   if (what == "set") return set_value(cli);
-  if (what == "rm") return prefix ? remove_by_prefix(cli, *prefix) : remove_one(cli);
+  if (what == "rm") return prefix ? remove_by_prefix(cli, *prefix) : remove_named_key(cli);
   if (what == "ls" && words.size() <= 2) return list_keys(cli, words.size() == 2 ? words[1] : "");
   if (what == "check") return check_store(cli);
   if (what == "copy") return copy_store(cli);

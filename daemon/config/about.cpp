@@ -10,7 +10,7 @@ namespace ringside::config {
 namespace {
 
 // FNV-1a, 64 bits (Fowler, Noll, Vo). Unlike std::hash it is the same on every machine.
-std::uint64_t fnv(std::string_view text) {
+std::uint64_t fnv1a_hash(std::string_view text) {
   std::uint64_t hash = 0xcbf29ce484222325;
   for (const char c : text) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
   return hash;
@@ -33,7 +33,7 @@ std::string digest(const Config& config) {
   std::string shared;
   for (const Option& option : options())
     if (option.is_shared()) shared += std::string(option.path) + ": " + show_value(option, config) + "\n";
-  return hex(fnv(shared), 16);
+  return hex(fnv1a_hash(shared), 16);
 }
 
 std::vector<std::pair<std::string, std::string>> features(const Config& config) {

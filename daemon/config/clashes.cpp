@@ -55,15 +55,15 @@ class ConflictFinder {
     const auto all =
         addresses_of({"listen.api", "listen.ingress", "listen.tchannel", "listen.telemetry", adapter_option});
     const auto check_port = [&](const Setting& one, const Setting& other) {
-      if (!same_socket(one.value, other.value)) return;
+      if (!is_same_socket(one.value, other.value)) return;
       if (one.path == other.path)
-        return problem(one.path, one.value + " and " + other.value + " are the same socket",
-                       "remove one of them");
+        return report_problem(one.path, one.value + " and " + other.value + " are the same socket",
+                              "remove one of them");
       report_conflict(one, other, "one port cannot serve both", "choose another port for one of them");
     };
     // app.address must not be a listener of the daemon, or requests would be forwarded in an endless loop.
     const auto check_app = [&](const Setting& listener) {
-      if (same_socket(app.value, listener.value))
+      if (is_same_socket(app.value, listener.value))
         report_conflict(app, listener, "the daemon would forward to itself",
                         "set app.address to the address that your app listens on");
     };
@@ -74,7 +74,7 @@ class ConflictFinder {
       for (std::size_t earlier = 0; earlier < i; ++earlier) check_port(all[i], all[earlier]);
     }
     if (config_.listen.api.empty())
-      problem("listen.api", "the list is empty, so the API cannot be reached", "e.g. 127.0.0.1:7600");
+      report_problem("listen.api", "the list is empty, so the API cannot be reached", "e.g. 127.0.0.1:7600");
   }
 
   void check_client_tls() {
@@ -84,12 +84,13 @@ class ConflictFinder {
         std::ranges::find_if(all, [](const Setting& each) { return each.value.starts_with("https://"); });
     for (const auto& [path, file] : {setting("listen.tls.cert"), setting("listen.tls.key")}) {
       if (https != all.end() && file.empty())
-        problem(https->path, https->value + " needs " + std::string(path),
-                "set both listen.tls.cert and listen.tls.key, or write the address without https://");
+        report_problem(https->path, https->value + " needs " + std::string(path),
+                       "set both listen.tls.cert and listen.tls.key, or write the address without https://");
       if (https == all.end() && !file.empty())
-        problem(path,
-                file + " is not used: no address of listen.api, .ingress or .telemetry begins with https://",
-                "write the addresses that use TLS as https://host:port");
+        report_problem(
+            path,
+            file + " is not used: no address of listen.api, .ingress or .telemetry begins with https://",
+            "write the addresses that use TLS as https://host:port");
     }
   }
 
@@ -103,34 +104,34 @@ class ConflictFinder {
                       "remove one of them");
     for (const std::string_view path : {"security.tls.ca", "security.tls.cert", "security.tls.key"})
       if (mode == TlsMode::certs && text_of(path, config_).empty())
-        problem("security.tls.mode", "certs needs " + std::string(path),
-                "set all of security.tls.ca, .cert and .key; `ringside cert` creates them");
+        report_problem("security.tls.mode", "certs needs " + std::string(path),
+                       "set all of security.tls.ca, .cert and .key; `ringside cert` creates them");
   }
 
   // Reports listeners that other machines can reach without authentication.
   void check_public_listeners() {
     const auto& security = config_.security;
     if (security.insecure) return;
-    constexpr std::string_view trusted =
+    constexpr std::string_view insecure_hint =
         ", or add --insecure (security.insecure: true) if you trust all of those machines";
     auto check = [&](std::string_view path, const std::string& text, std::string_view without,
                      const std::string& remedy) {
       const auto address = parse_http_address(text);
       if (!address || address->is_loopback()) return;
-      problem(path, text + " can be reached from other machines, without " + std::string(without),
-              remedy + std::string(trusted), "security.insecure");
+      report_problem(path, text + " can be reached from other machines, without " + std::string(without),
+                     remedy + std::string(insecure_hint), "security.insecure");
     };
     if (security.api_token_file.empty())
       for (const auto& api : config_.listen.api)
         check("listen.api", api, "a token",
               "ringside token new > ring_token && chmod 600 ring_token, then --api-token-file ring_token");
-    for (const auto& own : config_.listen.tchannel)
-      check("listen.tchannel", own, "encryption or token", "listen on 127.0.0.1");
-    for (const auto& own : adapter_addresses(config_))
-      check(adapter_option, own, "a token", "listen on 127.0.0.1");
-    const bool protects = security.tls.mode == TlsMode::certs ||
-                          (security.tls.mode == TlsMode::automatic && !security.cluster_key_file.empty());
-    if (!protects)
+    for (const auto& listen_address : config_.listen.tchannel)
+      check("listen.tchannel", listen_address, "encryption or token", "listen on 127.0.0.1");
+    for (const auto& listen_address : adapter_addresses(config_))
+      check(adapter_option, listen_address, "a token", "listen on 127.0.0.1");
+    const bool is_protected = security.tls.mode == TlsMode::certs ||
+                              (security.tls.mode == TlsMode::automatic && !security.cluster_key_file.empty());
+    if (!is_protected)
       check("listen.peer", config_.listen.peer, "a cluster key",
             "ringside keygen > ring_key && chmod 600 ring_key, then --cluster-key-file ring_key on all "
             "members");
@@ -138,12 +139,12 @@ class ConflictFinder {
 
   void check_app_and_store() {
     if (!adapter_addresses(config_).empty() && config_.state.store.empty())
-      problem(adapter_option, "actors keep their state in state.store, which is not set",
-              "set state.store to file, or to a database for several machines");
+      report_problem(adapter_option, "actors keep their state in state.store, which is not set",
+                     "set state.store to file, or to a database for several machines");
     if (!config_.state.password_file.empty() && !config_.state.store.starts_with("postgres") &&
         !has_failed("state.store"))
-      problem("state.password_file", "state.store is not in PostgreSQL, so it needs no password",
-              "remove the option, or set state.store to postgres://USER@HOST/DATABASE");
+      report_problem("state.password_file", "state.store is not in PostgreSQL, so it needs no password",
+                     "remove the option, or set state.store to postgres://USER@HOST/DATABASE");
     if (config_.app.protocol == AppProtocol::http1) return;
     const Setting protocol = setting("app.protocol");
     if (!config_.app.health.path.empty())
@@ -156,8 +157,8 @@ class ConflictFinder {
 
   void check_ingress() {
     if (config_.ingress.proxy_protocol && config_.ingress.trusted.empty())
-      problem("ingress.proxy_protocol", "no load balancer is trusted to send the header",
-              "list your load balancers in ingress.trusted");
+      report_problem("ingress.proxy_protocol", "no load balancer is trusted to send the header",
+                     "list your load balancers in ingress.trusted");
   }
 
   // Reports routes that can never serve a client, because their path is reserved for ringside's own calls to
@@ -166,18 +167,22 @@ class ConflictFinder {
     for (const routes::Callback& callback : callbacks_of(config_)) {
       for (std::size_t i = 0; i < config_.routes.size(); ++i) {
         const routes::Rule& rule = config_.routes[i];
-        const auto refused = [&](const std::string& method) { return callback.matches(method, rule.match); };
-        if (rule.methods.empty() ? refused("GET") : std::ranges::all_of(rule.methods, refused))
-          problem("routes",
-                  "route " + std::to_string(i + 1) + " (" + rule.match +
-                      ") can never serve a request: " + callback.refusal(),
-                  "remove the route, because ringside's own calls don't need one, or give the route and the "
-                  "callback different paths");
+        const auto is_reserved = [&](const std::string& method) {
+          return callback.matches(method, rule.match);
+        };
+        if (rule.methods.empty() ? is_reserved("GET") : std::ranges::all_of(rule.methods, is_reserved))
+          report_problem(
+              "routes",
+              "route " + std::to_string(i + 1) + " (" + rule.match +
+                  ") can never serve a request: " + callback.refusal(),
+              "remove the route, because ringside's own calls don't need one, or give the route and the "
+              "callback different paths");
       }
     }
   }
 
-  // A route's `turn` setting requires that each key handles one request at a time.
+  // A route's `turn` setting controls how its requests wait for exclusive use of their key, so it requires
+  // that each key handles one request at a time.
   void check_turn_modes() {
     const int most = config_.app.key_concurrency;
     const bool has_one_turn = most == 1 || (most == 0 && !config_.state.store.empty());
@@ -186,10 +191,11 @@ class ConflictFinder {
       return;
     for (std::size_t i = 0; i < config_.routes.size(); ++i)
       if (const routes::Rule& rule = config_.routes[i]; rule.turn && rule.turn != routes::TurnMode::none)
-        problem("routes",
-                "route " + std::to_string(i + 1) + " (" + rule.match +
-                    ") sets turn, but requests for a key don't take turns",
-                most == 0 ? "set state.store, or app.key_concurrency: 1" : "set app.key_concurrency: 1");
+        report_problem(
+            "routes",
+            "route " + std::to_string(i + 1) + " (" + rule.match +
+                ") sets turn, but requests for a key don't take turns",
+            most == 0 ? "set state.store, or app.key_concurrency: 1" : "set app.key_concurrency: 1");
   }
 
   // A route with `spill` may send a request to another member while the key's owner is busy.
@@ -197,25 +203,25 @@ class ConflictFinder {
     if (config_.state.store.empty() && config_.app.key_concurrency == 0) return;
     for (std::size_t i = 0; i < config_.routes.size(); ++i)
       if (config_.routes[i].spill)
-        problem("routes",
-                "route " + std::to_string(i + 1) + " (" + config_.routes[i].match +
-                    ") sets spill, but state and turns require each key to have a single owner",
-                "remove spill, or remove state.store and app.key_concurrency");
+        report_problem("routes",
+                       "route " + std::to_string(i + 1) + " (" + config_.routes[i].match +
+                           ") sets spill, but state and turns require each key to have a single owner",
+                       "remove spill, or remove state.store and app.key_concurrency");
   }
 
   void check_socket_routes() {
     for (std::size_t i = 0; i < config_.routes.size(); ++i)
       if (config_.routes[i].socket && config_.state.store.empty())
-        problem("routes",
-                "route " + std::to_string(i + 1) + " (" + config_.routes[i].match +
-                    ") sets socket, which needs a store",
-                "set state.store or pass --state, even on a member without an app", "state.store");
+        report_problem("routes",
+                       "route " + std::to_string(i + 1) + " (" + config_.routes[i].match +
+                           ") sets socket, which needs a store",
+                       "set state.store or pass --state, even on a member without an app", "state.store");
   }
 
   void check_identity() {
     if (config_.node.labels.size() > limits::labels)
-      problem("node.labels", std::to_string(config_.node.labels.size()) + " labels are too many",
-              "at most " + std::to_string(limits::labels));
+      report_problem("node.labels", std::to_string(config_.node.labels.size()) + " labels are too many",
+                     "at most " + std::to_string(limits::labels));
     if (config_.ring.identity != Identity::address) return;
     const auto refuse = [&](const Setting& other, const std::string& reason, const std::string& remedy) {
       report_conflict(other, setting("ring.identity"), reason, remedy + " or use ring.identity: name");
@@ -260,7 +266,7 @@ class ConflictFinder {
 
   [[nodiscard]] Setting setting(std::string_view path) const { return {path, text_of(path, config_)}; }
 
-  static bool same_socket(const std::string& left, const std::string& right) {
+  static bool is_same_socket(const std::string& left, const std::string& right) {
     const auto a = parse_http_address(left), b = parse_http_address(right);
     if (!a || !b) return false;
     if (a->is_unix() || b->is_unix()) return *a == *b;
@@ -279,14 +285,14 @@ class ConflictFinder {
 
   void report_conflict(Setting one, Setting other, const std::string& reason, const std::string& suggestion) {
     if (loaded_.origin_of(one.path).source < loaded_.origin_of(other.path).source) std::swap(one, other);
-    problem(one.path,
-            one.value + " conflicts with " + std::string(other.path) + " " + other.value + " (" +
-                loaded_.origin_of(other.path).to_string() + "): " + reason,
-            suggestion, other.path);
+    report_problem(one.path,
+                   one.value + " conflicts with " + std::string(other.path) + " " + other.value + " (" +
+                       loaded_.origin_of(other.path).to_string() + "): " + reason,
+                   suggestion, other.path);
   }
 
-  void problem(std::string_view path, const std::string& message, const std::string& suggestion,
-               std::string_view other_path = "") {
+  void report_problem(std::string_view path, const std::string& message, const std::string& suggestion,
+                      std::string_view other_path = "") {
     if (has_failed(path) || has_failed(other_path)) return;
     const auto& at = loaded_.origin_of(path);
     problems_.push_back({at.name, at.line, at.column, std::string(path), message, suggestion});

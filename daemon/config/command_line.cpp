@@ -84,8 +84,8 @@ Result<CommandLine, std::string> parse_command_line(std::span<const Flag> flags,
 std::string suggest_flag(std::span<const Flag> flags, const std::string& unknown) {
   std::vector<std::string> names;  // without "--", because a common prefix makes all names look similar
   for (const Flag& flag : flags) names.push_back(flag.name.substr(2));
-  const std::string near = unknown.starts_with("--") ? closest(unknown.substr(2), names) : "";
-  return near.empty() ? "" : "did you mean --" + near + "?";
+  const std::string suggestion = unknown.starts_with("--") ? closest(unknown.substr(2), names) : "";
+  return suggestion.empty() ? "" : "did you mean --" + suggestion + "?";
 }
 
 }  // namespace ringside::config

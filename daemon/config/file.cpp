@@ -19,10 +19,10 @@ std::string closest_path(const std::string& path) {
     for (auto dot = full.find('.'); dot != full.npos; dot = full.find('.', dot + 1))
       known.push_back(full.substr(0, dot));
   }
-  if (auto near = closest(path, known); !near.empty()) return near;
+  if (auto similar_path = closest(path, known); !similar_path.empty()) return similar_path;
   // The option may be in the wrong section (forward.suspect_timeout), so compare only the paths' last parts.
-  const auto leaf = [](const std::string& full) { return full.substr(full.rfind('.') + 1); };
-  const auto found = std::ranges::find(known, leaf(path), leaf);
+  const auto last_component = [](const std::string& full) { return full.substr(full.rfind('.') + 1); };
+  const auto found = std::ranges::find(known, last_component(path), last_component);
   return found == known.end() ? "" : *found;
 }
 
@@ -36,7 +36,7 @@ class FileParser {
       if (!next.is_null())
         refuse(next, "", "found a second YAML document", "put all options in one document");
       if (document.IsMap())
-        section("", document);
+        read_section("", document);
       else if (!document.IsNull())  // null: an empty file, or comments only
         refuse(document.Mark(), "", "expected options as key: value", "");
     } catch (const YAML::Exception& error) {
@@ -49,7 +49,7 @@ class FileParser {
   }
 
  private:
-  void section(const std::string& prefix, const YAML::Node& map) {
+  void read_section(const std::string& prefix, const YAML::Node& map) {
     std::map<std::string, int> lines;  // key -> line of its first occurrence
     for (const auto& pair : map) {
       const auto& key = pair.first;
@@ -58,42 +58,42 @@ class FileParser {
         continue;
       }
       const auto path = prefix.empty() ? key.Scalar() : prefix + "." + key.Scalar();
-      const auto [first, fresh] = lines.emplace(key.Scalar(), key.Mark().line + 1);
-      if (fresh)
-        take_pair(path, key.Mark(), pair.second, key.Scalar().find('.') != std::string::npos);
+      const auto [first, is_new] = lines.emplace(key.Scalar(), key.Mark().line + 1);
+      if (is_new)
+        read_pair(path, key.Mark(), pair.second, key.Scalar().find('.') != std::string::npos);
       else
         refuse(key.Mark(), path, "given twice, first on line " + std::to_string(first->second),
                "remove one of them");
     }
   }
 
-  void take_pair(const std::string& path, const YAML::Mark& key, const YAML::Node& value, bool dotted) {
+  void read_pair(const std::string& path, const YAML::Mark& key, const YAML::Node& value, bool dotted) {
     if (dotted) return refuse(key, path, "unknown option", "sections are nested, not written with dots");
-    if (const auto* option = find_option(path)) return take(*option, key, value);
+    if (const auto* option = find_option(path)) return read_option(*option, key, value);
     const auto is_below = [&path](const Option& option) { return option.path.starts_with(path + "."); };
     if (std::ranges::any_of(options(), is_below)) {
-      if (value.IsMap()) return section(path, value);
+      if (value.IsMap()) return read_section(path, value);
       if (value.IsNull()) return;  // a section whose options are all commented out
       return refuse(value.Mark(), path, "is a section; expected options below it", "");
     }
-    const auto near = closest_path(path);
-    refuse(key, path, "unknown option", near.empty() ? "" : "did you mean " + near + "?");
+    const auto similar_path = closest_path(path);
+    refuse(key, path, "unknown option", similar_path.empty() ? "" : "did you mean " + similar_path + "?");
   }
 
-  void take(const Option& option, const YAML::Mark& key, const YAML::Node& value) {
+  void read_option(const Option& option, const YAML::Mark& key, const YAML::Node& value) {
     const std::string path(option.path);
     if (value.IsNull()) return refuse(key, path, "has no value", "add a value or remove the line");
-    if (has_type<List>(option)) return take_list(option, key, value);
-    if (has_type<Map>(option)) return take_map(option, key, value);
-    if (has_type<routes::Rules>(option)) return take_found(option, key, read_routes(value));
-    if (has_type<Webhooks>(option)) return take_found(option, key, read_webhooks(value));
+    if (has_type<List>(option)) return read_list(option, key, value);
+    if (has_type<Map>(option)) return read_map(option, key, value);
+    if (has_type<routes::Rules>(option)) return record_result(option, key, read_routes(value));
+    if (has_type<Webhooks>(option)) return record_result(option, key, read_webhooks(value));
     if (!value.IsScalar())
       return refuse(value.Mark(), path,
                     "expected " + form_of(option) + ", found a " + (value.IsMap() ? "section" : "list"), "");
-    give(option, key, value.Scalar());
+    record_value(option, key, value.Scalar());
   }
 
-  void take_list(const Option& option, const YAML::Mark& key, const YAML::Node& value) {
+  void read_list(const Option& option, const YAML::Mark& key, const YAML::Node& value) {
     const std::string path(option.path);
     if (!value.IsSequence() && !value.IsScalar())
       return refuse(value.Mark(), path, "expected a list", "e.g. [a, b]");
@@ -102,34 +102,34 @@ class FileParser {
     List list;
     const std::size_t problems = findings_.problems.size();
     for (const auto& node : nodes) {
-      const auto wrong =
+      const auto error_text =
           node.IsScalar() ? check_item(option, List{node.Scalar()}) : "list items must be strings";
-      if (!wrong.empty()) refuse(node.Mark(), path, wrong, "");
+      if (!error_text.empty()) refuse(node.Mark(), path, error_text, "");
       if (node.IsScalar()) list.push_back(node.Scalar());
     }
-    if (findings_.problems.size() == problems) give(option, key, list);
+    if (findings_.problems.size() == problems) record_value(option, key, list);
   }
 
-  void take_map(const Option& option, const YAML::Mark& key, const YAML::Node& value) {
+  void read_map(const Option& option, const YAML::Mark& key, const YAML::Node& value) {
     const std::string path(option.path);
     if (!value.IsMap()) return refuse(value.Mark(), path, "expected a map", "e.g. {zone: eu, rack: r1}");
     Map map;
     const std::size_t problems = findings_.problems.size();
     for (const auto& pair : value) {
       const auto &name = pair.first, &text = pair.second;
-      std::string wrong = "map values must be strings";
+      std::string error_text = "map values must be strings";
       if (name.IsScalar() && text.IsScalar()) {
-        wrong = check_item(option, Map{std::pair(name.Scalar(), text.Scalar())});
+        error_text = check_item(option, Map{std::pair(name.Scalar(), text.Scalar())});
         map.emplace_back(name.Scalar(), text.Scalar());
       }
-      if (!wrong.empty()) refuse(name.Mark(), path, wrong, "");
+      if (!error_text.empty()) refuse(name.Mark(), path, error_text, "");
     }
-    if (findings_.problems.size() == problems) give(option, key, map);
+    if (findings_.problems.size() == problems) record_value(option, key, map);
   }
 
   template <class T>
-  void take_found(const Option& option, const YAML::Mark& key, Found<T> found) {
-    if (found) return give(option, key, std::move(*found));
+  void record_result(const Option& option, const YAML::Mark& key, Found<T> found) {
+    if (found) return record_value(option, key, std::move(*found));
     for (const Problem& problem : found.error()) report(problem);
   }
 
@@ -139,7 +139,7 @@ class FileParser {
     return assign(option, scratch, value).value_or("");
   }
 
-  void give(const Option& option, const YAML::Mark& key, Raw value) {
+  void record_value(const Option& option, const YAML::Mark& key, Raw value) {
     findings_.given.push_back(
         {&option, std::move(value), {Source::file, file_, key.line + 1, key.column + 1}});
   }

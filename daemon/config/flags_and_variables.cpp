@@ -20,13 +20,13 @@ void refuse_word(Flags& into, const std::string& word) {
   refuse_flag(into, word.empty() ? "''" : word, "unexpected argument", "settings are given as --flag VALUE");
 }
 
-void refuse_unknown(Flags& into, std::span<const Flag> known, const std::string& name) {
+void refuse_unknown_flag(Flags& into, std::span<const Flag> known, const std::string& name) {
   const std::string suggestion = suggest_flag(known, name);
   refuse_flag(into, name, "unknown flag", suggestion.empty() ? "see --help" : suggestion);
 }
 
 // Records one flag. The values of a repeated flag are combined if its option is a list or a map.
-void take_flag(Flags& into, const Token& token) {
+void record_flag(Flags& into, const Token& token) {
   const std::string& name = token.flag->name;
   if (!token.value && !token.flag->optional_value)
     return refuse_flag(into, token.name, "needs a value", "write " + token.name + " VALUE");
@@ -77,12 +77,12 @@ bool is_service_link(std::string_view name, std::string_view value) {
   return false;
 }
 
-Problem unknown_variable(const std::string& name) {
+Problem unknown_variable_problem(const std::string& name) {
   std::vector<std::string> known;  // without RINGSIDE_, because a common prefix makes all names look similar
   for (const auto& option : options()) known.push_back(variable_of(option.path).substr(prefix.size()));
-  const auto near = closest(name.substr(prefix.size()), known);
+  const auto similar_name = closest(name.substr(prefix.size()), known);
   const std::string suggestion =
-      near.empty() ? "unset it" : "did you mean " + std::string(prefix) + near + "?";
+      similar_name.empty() ? "unset it" : "did you mean " + std::string(prefix) + similar_name + "?";
   return {name, 0, 0, "", "unknown variable", suggestion};
 }
 
@@ -108,9 +108,9 @@ Flags read_flags(std::span<const std::string> arguments) {
   bool after_unknown = false;  // a word after an unknown flag may be its value, so it is not reported
   for (const Token& token : line.tokens) {
     if (token.flag != nullptr)
-      take_flag(flags, token);
+      record_flag(flags, token);
     else if (!token.name.empty())
-      refuse_unknown(flags, known, token.name);
+      refuse_unknown_flag(flags, known, token.name);
     else if (!after_unknown)
       refuse_word(flags, token.written.front());
     after_unknown = token.flag == nullptr && !token.name.empty();
@@ -131,7 +131,7 @@ Findings read_environment(const Environment& environment) {
       findings.given.push_back({&*option, variable.second, {Source::environment, name}});
     else if (std::ranges::find(other_variables, name) == other_variables.end() &&
              !is_service_link(name, variable.second))
-      findings.problems.push_back(unknown_variable(name));
+      findings.problems.push_back(unknown_variable_problem(name));
   }
   return findings;
 }

@@ -30,15 +30,15 @@ struct Loader {
     problems.insert(problems.end(), findings.problems.begin(), findings.problems.end());
     for (const auto& problem : findings.problems)
       if (const auto* option = find_option(problem.path)) failed.push_back(option->path);
-    for (const auto& given : findings.given) take(given);
+    for (const auto& given : findings.given) apply_value(given);
   }
 
-  void take(const Given& given) {
+  void apply_value(const Given& given) {
     const auto& option = *given.option;
     std::erase(failed, option.path);
-    if (auto wrong = assign(option, loaded.config, given.value)) {
+    if (auto error_text = assign(option, loaded.config, given.value)) {
       const auto& at = given.origin;
-      problems.push_back({at.name, at.line, at.column, std::string(option.path), *wrong, ""});
+      problems.push_back({at.name, at.line, at.column, std::string(option.path), *error_text, ""});
       failed.push_back(option.path);
       return;
     }
@@ -121,7 +121,7 @@ std::vector<Change> changes(const Loaded& in_force, const Loaded& wanted) {
   return all;
 }
 
-Result<Loaded, std::vector<Problem>> with_live(const Loaded& in_force, const Loaded& wanted) {
+Result<Loaded, std::vector<Problem>> with_reloadable_options(const Loaded& in_force, const Loaded& wanted) {
   Loaded merged = in_force;
   for (std::size_t i = 0; i < options().size(); ++i) {
     const Option& option = options()[i];

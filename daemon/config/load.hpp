@@ -58,10 +58,12 @@ struct Change {
   std::string from, to;  // as printed by show_value()
   std::string origin;    // where the new value was set
 };
+// Lists the options whose values differ.
 std::vector<Change> changes(const Loaded& in_force, const Loaded& wanted);
 
 // Returns `in_force` with the reloadable options (Option::live) taken from `wanted`. Fails if old and new
 // values conflict: e.g. `wanted` removes the API tokens, but a public listener stays open until a restart.
-[[nodiscard]] Result<Loaded, std::vector<Problem>> with_live(const Loaded& in_force, const Loaded& wanted);
+[[nodiscard]] Result<Loaded, std::vector<Problem>> with_reloadable_options(const Loaded& in_force,
+                                                                           const Loaded& wanted);
 
 }  // namespace ringside::config

@@ -116,38 +116,40 @@ std::string yaml_value(const Option& option, const Config& config, const std::st
   return "[" + line_break + joined(value, line_break.empty() ? ", " : "," + line_break, item_yaml) + "]";
 }
 
-std::string yaml_form(const Option& option) {
+std::string yaml_syntax_hint(const Option& option) {
   if (has_type<List>(option)) return "[" + std::string(option.syntax.placeholder) + ", ...]";
   return has_type<Map>(option) ? "{KEY: VALUE, ...}" : form_of(option);
 }
 
 // Masks the query of each webhook URL, which often contains a secret. Nothing else needs masking, because
 // other secrets are stored in files and the configuration only contains their paths.
-Config masked(Config config) {
+Config with_secrets_masked(Config config) {
   for (auto& hook : config.events.webhooks) hook.url = without_query(std::move(hook.url));
   return config;
 }
 
 // Tracks the open YAML sections, so that options with dotted paths are printed as a nested document.
-class Nesting {
+class SectionNesting {
  public:
   // Returns the section headers that `path` still needs: e.g. "gossip:" and "reap:" for gossip.reap.faulty.
   std::string enter(std::string_view path) {
     const auto parts = split(path, '.');
     std::size_t same = 0;
-    while (same < open_.size() && same + 1 < parts.size() && open_[same] == parts[same]) ++same;
-    open_.assign(parts.begin(), parts.end() - 1);
+    while (same < open_sections_.size() && same + 1 < parts.size() && open_sections_[same] == parts[same])
+      ++same;
+    open_sections_.assign(parts.begin(), parts.end() - 1);
     std::string headers;
-    for (std::size_t i = same; i < open_.size(); ++i) headers += std::string(2 * i, ' ') + open_[i] + ":\n";
+    for (std::size_t i = same; i < open_sections_.size(); ++i)
+      headers += std::string(2 * i, ' ') + open_sections_[i] + ":\n";
     return headers;
   }
-  [[nodiscard]] std::string indent() const { return std::string(2 * open_.size(), ' '); }
+  [[nodiscard]] std::string indent() const { return std::string(2 * open_sections_.size(), ' '); }
 
  private:
-  std::vector<std::string> open_;
+  std::vector<std::string> open_sections_;
 };
 
-std::string leaf_of(const Option& option) {
+std::string last_path_component(const Option& option) {
   return std::string(option.path.substr(option.path.rfind('.') + 1));
 }
 
@@ -168,7 +170,7 @@ std::string generate_yaml() {
       "For example,\n# gossip.suspect_timeout is --gossip-suspect-timeout or "
       "RINGSIDE_GOSSIP_SUSPECT_TIMEOUT.\n# Flags override variables, and variables override this file.\n# "
       "Write durations as 200ms, 1.5s, 1m30s, 1h or 30d, and sizes as 64KiB, 10MiB or 64GiB.\n";
-  Nesting nesting;
+  SectionNesting nesting;
   for (const auto& option : options()) {
     const auto headers = nesting.enter(option.path);
     if (!headers.empty() || nesting.indent().empty()) out += '\n';
@@ -180,9 +182,9 @@ std::string generate_yaml() {
     };
     const auto range = range_and_unit(option);
     comment(std::string(option.help));
-    comment(yaml_form(option) + (range.empty() ? "" : ", " + range) + ". Default " + value + ": " +
+    comment(yaml_syntax_hint(option) + (range.empty() ? "" : ", " + range) + ". Default " + value + ": " +
             std::string(option.reason) + (option.live ? " Can be changed without a restart." : ""));
-    out += nesting.indent() + leaf_of(option) + ": " + value + "\n";
+    out += nesting.indent() + last_path_component(option) + ": " + value + "\n";
   }
   return out;
 }
@@ -218,10 +220,10 @@ std::string flags_help() {
 
 std::string show(const Loaded& loaded, bool origin) {
   std::string out;
-  Nesting nesting;
+  SectionNesting nesting;
   for (const auto& option : options()) {
     out += nesting.enter(option.path);
-    out += nesting.indent() + leaf_of(option) + ": " +
+    out += nesting.indent() + last_path_component(option) + ": " +
            yaml_value(option, loaded.config, "\n  " + nesting.indent());
     if (origin) out += "  # " + loaded.origin_of(option.path).to_string();
     out += '\n';
@@ -241,11 +243,11 @@ std::string show_json(const Loaded& loaded, bool origin) {
 }
 
 std::string show_masked(const Config& config) {
-  return show_json({masked(config), {}}, false);
+  return show_json({with_secrets_masked(config), {}}, false);
 }
 
 std::string show_value(const Option& option, const Config& config) {
-  return yaml_value(option, masked(config));
+  return yaml_value(option, with_secrets_masked(config));
 }
 
 std::string render_problem(const Problem& problem) {

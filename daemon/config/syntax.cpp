@@ -22,7 +22,7 @@ bool is_visible_ascii(std::string_view text) {
 }
 
 // Checks an address that is dialled: it must be TCP, with a port other than 0.
-std::string check_dialled(std::string_view text, std::uint16_t default_port) {
+std::string check_remote_address(std::string_view text, std::uint16_t default_port) {
   const auto address = parse_address(text, default_port);
   if (!address) return quote(text) + ": " + address.error();
   if (address->is_unix()) return quote(text) + " is a unix socket; other machines need host:port";
@@ -84,12 +84,12 @@ std::string check_listen_peer(const std::string& text) {
 }
 
 std::string check_advertise(const std::string& text) {
-  return text.empty() ? "" : check_dialled(text, peer_port);
+  return text.empty() ? "" : check_remote_address(text, peer_port);
 }
 
 std::string check_app_address(const std::string& text) {
   const auto address = parse_address(text);
-  return text.empty() || (address && address->is_unix()) ? "" : check_dialled(text, 0);
+  return text.empty() || (address && address->is_unix()) ? "" : check_remote_address(text, 0);
 }
 
 std::string check_other_app(const std::string& text) {
@@ -103,8 +103,9 @@ std::string check_other_app(const std::string& text) {
 std::string check_seed(const std::string& text) {
   std::string_view rest = text;
   if (take_prefix(rest, "dns://"))
-    return check_dialled(rest, peer_port).empty() ? ""
-                                                  : quote(text) + " is not dns://name or dns://name:port";
+    return check_remote_address(rest, peer_port).empty()
+               ? ""
+               : quote(text) + " is not dns://name or dns://name:port";
   if (take_prefix(rest, "srv://")) {
     const bool is_name = !rest.empty() && rest.find_first_of(":/ ") == rest.npos;
     return is_name ? "" : quote(text) + " is not srv://name; the ports come from the SRV records";
@@ -112,7 +113,7 @@ std::string check_seed(const std::string& text) {
   if (take_prefix(rest, "file:")) return rest.empty() ? quote(text) + " is not file:path" : "";
   if (text.find("://") != text.npos)
     return quote(text) + " is not a seed: host:port, dns://name:port, srv://name or file:path";
-  return check_dialled(text, peer_port);
+  return check_remote_address(text, peer_port);
 }
 
 std::string check_host_name(const std::string& text) {
@@ -181,7 +182,7 @@ std::string check_cidr(const std::string& text) {
 }
 
 std::string check_statsd_address(const std::string& text) {
-  return text.empty() ? "" : check_dialled(text, 0);
+  return text.empty() ? "" : check_remote_address(text, 0);
 }
 
 std::string check_statsd_prefix(const std::string& text) {

@@ -15,7 +15,7 @@ namespace {
 
 // Returns the names of enum E's values, as written in the configuration, in the enum's order.
 template <class E>
-List words() {
+List enum_names() {
   if constexpr (std::is_same_v<E, ChecksumDialect>) return {"go", "node"};
   if constexpr (std::is_same_v<E, GossipProfile>) return {"ringside", "ringpop"};
   if constexpr (std::is_same_v<E, Identity>) return {"name", "address"};
@@ -47,7 +47,7 @@ Error set_in_range(const Option& option, const std::string& text, std::int64_t v
 // Each `read` parses the text and sets the field, or returns the error.
 Error read(const Option& option, const std::string& text, std::string& field) {
   if (option.syntax.check != nullptr)
-    if (auto wrong = option.syntax.check(text); !wrong.empty()) return wrong;
+    if (auto error_text = option.syntax.check(text); !error_text.empty()) return error_text;
   field = text;
   return std::nullopt;
 }
@@ -82,7 +82,7 @@ Error read(const Option&, const std::string& text, bool& field) {
 template <class E>
   requires std::is_enum_v<E>
 Error read(const Option&, const std::string& text, E& field) {
-  const auto names = words<E>();
+  const auto names = enum_names<E>();
   const auto found = std::ranges::find(names, text);
   if (found == names.end()) return quote(text) + " is not one of " + joined(names, ", ");
   field = static_cast<E>(found - names.begin());
@@ -91,7 +91,7 @@ Error read(const Option&, const std::string& text, E& field) {
 
 Error read(const Option& option, const List& items, List& field) {
   for (const auto& item : items)
-    if (auto wrong = option.syntax.check(item); !wrong.empty()) return wrong;
+    if (auto error_text = option.syntax.check(item); !error_text.empty()) return error_text;
   field = items;
   return std::nullopt;
 }
@@ -103,9 +103,9 @@ Error read(const Option& option, const std::string& text, List& field) {
 Error read(const Option& option, Map items, Map& field) {
   std::ranges::sort(items);
   for (const auto& [key, value] : items)
-    if (auto wrong = option.syntax.check(key + "=" + value); !wrong.empty()) return wrong;
-  const auto twice = std::ranges::adjacent_find(items, {}, [](const auto& item) { return item.first; });
-  if (twice != items.end()) return quote(twice->first) + " is given twice";
+    if (auto error_text = option.syntax.check(key + "=" + value); !error_text.empty()) return error_text;
+  const auto duplicate = std::ranges::adjacent_find(items, {}, [](const auto& item) { return item.first; });
+  if (duplicate != items.end()) return quote(duplicate->first) + " is given twice";
   field = std::move(items);
   return std::nullopt;
 }
@@ -164,7 +164,7 @@ struct ValuePrinter {
   template <class T>
   Raw operator()(const T& v) const {
     if constexpr (std::is_enum_v<T>)
-      return words<T>()[static_cast<std::size_t>(v)];
+      return enum_names<T>()[static_cast<std::size_t>(v)];
     else
       return v;
   }
@@ -184,7 +184,7 @@ struct SyntaxHint {
   std::string operator()(Access<Webhooks>) const { return "[{url: URL, types: [...], ...}, ...]"; }
   template <class E>
   std::string operator()(Access<E>) const {
-    return joined(words<E>(), "|");
+    return joined(enum_names<E>(), "|");
   }
 };
 

@@ -80,7 +80,7 @@ bool ListReader::expect_list(const YAML::Node& node) {
   return node.IsSequence();
 }
 
-ListReader::Marks ListReader::read_item(const YAML::Node& item, const TakeField& take) {
+ListReader::Marks ListReader::read_item(const YAML::Node& item, const FieldHandler& on_field) {
   ++number;
   Marks marks{{"", item.Mark()}};
   if (!item.IsMap()) {
@@ -93,13 +93,14 @@ ListReader::Marks ListReader::read_item(const YAML::Node& item, const TakeField&
     if (!pair.first.IsScalar()) {
       refuse(key, "a key must be a plain string");
     } else if (std::ranges::find(keys, name) == keys.end()) {
-      const auto near = closest(name, keys);
+      const auto similar_key = closest(name, keys);
       refuse(key, "unknown option " + quote(name),
-             near.empty() ? "a " + noun + " has " + joined(keys, ", ") : "did you mean " + near + "?");
+             similar_key.empty() ? "a " + noun + " has " + joined(keys, ", ")
+                                 : "did you mean " + similar_key + "?");
     } else if (!marks.emplace(name, key).second) {
       refuse(key, name + " is given twice", "remove one of them");
     } else {
-      take(name, key, pair.second);
+      on_field(name, key, pair.second);
     }
   }
   return marks;

@@ -25,7 +25,7 @@ Problem problem_at(const YAML::Mark& mark, std::string_view path, const std::str
 // Checks the shape of a list of maps, and collects the problems of its items.
 struct ListReader {
   using Marks = std::map<std::string, YAML::Mark>;  // key -> position in the YAML; "" -> the map's position
-  using TakeField =
+  using FieldHandler =
       std::function<void(const std::string& name, const YAML::Mark& key, const YAML::Node& value)>;
 
   std::string path;               // the option's path
@@ -37,8 +37,8 @@ struct ListReader {
 
   // Reports a problem unless `node` is a list.
   [[nodiscard]] bool expect_list(const YAML::Node& node);
-  // Reads the next item. `take` gets each key that is known and not repeated.
-  Marks read_item(const YAML::Node& item, const TakeField& take);
+  // Reads the next item. `on_field` gets each key that is known and not repeated.
+  Marks read_item(const YAML::Node& item, const FieldHandler& on_field);
   void refuse(const YAML::Mark& mark, const std::string& message, const std::string& suggestion = "");
 };
 

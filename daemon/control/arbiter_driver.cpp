@@ -18,7 +18,7 @@
 namespace ringside::control {
 namespace {
 
-ownership::GossipView::Status gossip_view_of(const swim::MemberRow& row) {
+ownership::GossipView::Status gossip_status_of(const swim::MemberRow& row) {
   using enum ownership::GossipView::Status;
   if (swim::is_gone(row.labels)) return gone;
   if (row.status == ringpop::Status::suspect) return suspect;
@@ -42,7 +42,8 @@ void ArbiterDriver::start() {
   if (!is_active_) return;
   verdict_.awaits_lease = true;
   keys::KeyService& service = plane_.workers_.key_service();
-  service.member_lease.open(std::to_string(service.process), [this] { plane_.post([this] { follow(); }); });
+  service.member_lease.open(std::to_string(service.process),
+                            [this] { plane_.post([this] { carry_out_decisions(); }); });
   timer_.after(limits::store_check);
 }
 
@@ -51,7 +52,7 @@ void ArbiterDriver::stop() {
   if (std::exchange(is_active_, false)) plane_.workers_.key_service().member_lease.mute();
 }
 
-void ArbiterDriver::use(const std::function<void(ownership::LeaseArbiter&)>& use) const {
+void ArbiterDriver::with_arbiter(const std::function<void(ownership::LeaseArbiter&)>& use) const {
   if (is_active_) plane_.workers_.key_service().member_lease.use(use);
 }
 
@@ -69,7 +70,7 @@ void ArbiterDriver::on_view() {
   bool have_keys_moved = next.self.ring != gossip_view_.self.ring;
   for (const swim::MemberRow& row : plane_.node->members()) {
     if (row.address == view.address) continue;
-    const auto status = gossip_view_of(row);
+    const auto status = gossip_status_of(row);
     const bool has_store = swim::label_of(row.labels, swim::store_label) == plane_.store.id;
     next.peers[row.address] = {status, has_store && reachable(row.status)};
     // Keys that are pinned to a member move when it becomes absent or returns, even if the ring doesn't
@@ -77,26 +78,27 @@ void ArbiterDriver::on_view() {
     constexpr auto absent = ownership::GossipView::Status::absent;
     if ((status == absent) != (gossip_view_.peers[row.address].status == absent)) have_keys_moved = true;
   }
-  if (have_keys_moved) unsettled_at_ = Clock::now();
+  if (have_keys_moved) keys_moved_at_ = Clock::now();
   next.self.is_settled = gossip_view_.self.is_settled && !have_keys_moved;
   next.self.role = role_in(view, next.self.is_settled);
   gossip_view_ = std::move(next);
-  use([this](ownership::LeaseArbiter& arbiter) { arbiter.on_gossip(Clock::now(), gossip_view_); });
-  plane_.post([this] { follow(); });  // posted, because follow() may publish another view
+  with_arbiter([this](ownership::LeaseArbiter& arbiter) { arbiter.on_gossip(Clock::now(), gossip_view_); });
+  plane_.post(
+      [this] { carry_out_decisions(); });  // posted, because carry_out_decisions() may publish another view
 }
 
 void ArbiterDriver::on_notice(const swim::Notice& notice) {
   if (const auto* death = std::get_if<swim::DeathProved>(&notice))
-    use([death](ownership::LeaseArbiter& arbiter) { arbiter.on_proof_of_death(death->address); });
+    with_arbiter([death](ownership::LeaseArbiter& arbiter) { arbiter.on_proof_of_death(death->address); });
   if (std::holds_alternative<swim::ProbeInconclusive>(notice))
-    use([](ownership::LeaseArbiter& arbiter) { arbiter.on_inconclusive(Clock::now()); });
+    with_arbiter([](ownership::LeaseArbiter& arbiter) { arbiter.on_inconclusive(Clock::now()); });
 }
 
 // Whether turns that started before keys last moved may still be running or uncommitted. Workers receive a
 // new view with a short delay, so turns that started during that delay count too.
 bool ArbiterDriver::has_earlier_turns() const {
   keys::KeyService& service = plane_.workers_.key_service();
-  const Instant now = Clock::now(), known_at = unsettled_at_ + limits::ring_propagation_time;
+  const Instant now = Clock::now(), known_at = keys_moved_at_ + limits::ring_propagation_time;
   bool found = now < known_at;
   const auto is_earlier = [&](const keys::TurnQueue::Running& run) {
     return (run.takes_turn || !run.reads_only) && run.began.steady <= known_at;
@@ -114,31 +116,33 @@ void ArbiterDriver::tick() {
   timer_.after(limits::store_check);
   if (!gossip_view_.self.is_settled) gossip_view_.self.is_settled = !has_earlier_turns();
   on_view();
-  bool asks = false;
-  use([&asks](const ownership::LeaseArbiter& arbiter) { asks = arbiter.asks_peers(Clock::now()); });
-  if (asks) ask_for_store();
+  bool should_ask_peers = false;
+  with_arbiter([&should_ask_peers](const ownership::LeaseArbiter& arbiter) {
+    should_ask_peers = arbiter.asks_peers(Clock::now());
+  });
+  if (should_ask_peers) ask_peers_about_store();
   // Gossip backs off in its search for the other side of a partition, but this member serves nothing until
   // that side is found, so try on every tick.
   if (const api::MemberView* winner = api::find_member(*plane_.view, verdict_.outvoted_by))
     plane_.heal_with({winner->address}, nullptr);
 }
 
-void ArbiterDriver::follow() {
+void ArbiterDriver::carry_out_decisions() {
   std::vector<std::string> probes, accused;
   ownership::LeaseArbiter::Verdict verdict;
-  use([&](ownership::LeaseArbiter& arbiter) {
+  with_arbiter([&](ownership::LeaseArbiter& arbiter) {
     probes = arbiter.take_probes();
     accused = arbiter.take_accused();
     verdict = arbiter.verdict(Clock::now());
     plane_.all_metrics.state.cache_trusted.set(Clock::now() < arbiter.permit().trusts_until ? 1 : 0);
   });
-  for (const std::string& address : probes) probe(address);
+  for (const std::string& address : probes) probe_for_death(address);
   for (const std::string& address : accused) plane_.step(&swim::Node::accuse, address);
-  if (verdict != verdict_) take(std::move(verdict));
+  if (verdict != verdict_) apply_verdict(std::move(verdict));
 }
 
 // Applies a new verdict. If this member has to stop serving, ViewMaker logs the reason.
-void ArbiterDriver::take(ownership::LeaseArbiter::Verdict verdict) {
+void ArbiterDriver::apply_verdict(ownership::LeaseArbiter::Verdict verdict) {
   const auto before = std::exchange(verdict_, std::move(verdict));
   plane_.workers_.key_service().store.fails_only_here = verdict_.lacks_store;
   if (before.in_doubt != verdict_.in_doubt)
@@ -151,35 +155,37 @@ void ArbiterDriver::take(ownership::LeaseArbiter::Verdict verdict) {
 
 // Checks whether the member refuses connections. Gossip doesn't carry a proof of death, so each member has to
 // obtain its own.
-void ArbiterDriver::probe(const std::string& address) {
-  plane_.peers->call(address, json_call(net::ringside_service, has_store_endpoint, "{}"),
-                     Clock::now() + limits::store_check, [this, address](const net::CallResult& result) {
-                       if (!result && result.error().code == make_error_code(Errc::refused))
-                         use([&](ownership::LeaseArbiter& arbiter) { arbiter.on_proof_of_death(address); });
-                     });
+void ArbiterDriver::probe_for_death(const std::string& address) {
+  plane_.peers->call(
+      address, json_call(net::ringside_service, has_store_endpoint, "{}"), Clock::now() + limits::store_check,
+      [this, address](const net::CallResult& result) {
+        if (!result && result.error().code == make_error_code(Errc::refused))
+          with_arbiter([&](ownership::LeaseArbiter& arbiter) { arbiter.on_proof_of_death(address); });
+      });
 }
 
 // Asks whether other members can reach the store. Several are asked at once, because this member's neighbours
 // may have lost the store too.
-void ArbiterDriver::ask_for_store() {
+void ArbiterDriver::ask_peers_about_store() {
   const auto& servers = plane_.view->ring->servers();
   for (std::size_t left = std::min(servers.size(), limits::store_check_peers); left > 0; --left) {
-    const std::size_t index = asked_peer_++ % servers.size();
+    const std::size_t index = next_peer_index_++ % servers.size();
     if (servers[index].address == plane_.self) continue;
     plane_.peers->call(
         servers[index].address, json_call(net::ringside_service, has_store_endpoint, "{}"),
         Clock::now() + limits::store_check, [this, index](const net::CallResult& result) {
           if (!is_active_ || !result || result->code != 0 || result->arg3 != "true") return;
-          asked_peer_ = index;
-          use([](ownership::LeaseArbiter& arbiter) { arbiter.on_peer_has_store(Clock::now()); });
-          follow();
+          next_peer_index_ = index;
+          with_arbiter([](ownership::LeaseArbiter& arbiter) { arbiter.on_peer_has_store(Clock::now()); });
+          carry_out_decisions();
         });
   }
 }
 
 void ArbiterDriver::receive(const net::IncomingCall& call) const {
   bool vouches = false;
-  use([&vouches](const ownership::LeaseArbiter& arbiter) { vouches = arbiter.vouches(Clock::now()); });
+  with_arbiter(
+      [&vouches](const ownership::LeaseArbiter& arbiter) { vouches = arbiter.vouches(Clock::now()); });
   call.responder.answer(0, vouches ? "true" : "false");
   // A caller that isn't a living member may have found this member's lease in the store. If the caller is a
   // restarted seed, it knows no member to join, so contact the seeds from here.

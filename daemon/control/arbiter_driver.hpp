@@ -27,31 +27,33 @@ class ArbiterDriver {
 
   void start();
   void stop();
+  // A view is the snapshot of the members and the ring that the workers read.
   void on_view();  // call before the workers get the view
   void on_notice(const swim::Notice&);
+  // Handles a call to has_store_endpoint.
   void receive(const net::IncomingCall&) const;
 
   [[nodiscard]] const ownership::LeaseArbiter::Verdict& verdict() const { return verdict_; }
 
  private:
   // Calls the function with the arbiter, unless this driver is inactive.
-  void use(const std::function<void(ownership::LeaseArbiter&)>&) const;
+  void with_arbiter(const std::function<void(ownership::LeaseArbiter&)>&) const;
   // Whether requests that got access to a key before keys last moved may still be running or uncommitted.
   [[nodiscard]] bool has_earlier_turns() const;
   void tick();
   // Carries out the probes and accusations that the arbiter asks for, and applies its verdict.
-  void follow();
-  void take(ownership::LeaseArbiter::Verdict);
-  void probe(const std::string& address);
-  void ask_for_store();
+  void carry_out_decisions();
+  void apply_verdict(ownership::LeaseArbiter::Verdict);
+  void probe_for_death(const std::string& address);
+  void ask_peers_about_store();
 
   ControlPlane& plane_;
   net::Timer timer_;
   bool is_active_ = false;
   ownership::GossipView gossip_view_;
-  Instant unsettled_at_{};  // the last time that keys may have moved
+  Instant keys_moved_at_{};  // the last time that keys may have moved
   // Index of the ring server to ask next. It sticks with a server that can reach the store.
-  std::size_t asked_peer_ = 0;
+  std::size_t next_peer_index_ = 0;
   ownership::LeaseArbiter::Verdict verdict_;
 };
 

@@ -35,12 +35,13 @@ Result<Address, std::string> ControlPlane::listen() {
   if (!advertised) return std::move(advertised).error();
   self = advertised->to_string();
   cluster = {config.cluster, config.app.id};
-  const bool chosen = config.advertise.empty() && listening->address().is_wildcard();
-  address_keeper.emplace(io, *advertised, chosen,
-                         AddressKeeper::Network{.members = [this] { return member_addresses(); },
-                                                .connected_at = [this] { return peers->reached_at(); },
-                                                .move = [this](const std::string& to) { move_to(to); },
-                                                .own_hosts = own_hosts});
+  const bool is_auto_chosen = config.advertise.empty() && listening->address().is_wildcard();
+  address_keeper.emplace(
+      io, *advertised, is_auto_chosen,
+      AddressKeeper::Network{.members = [this] { return member_addresses(); },
+                             .connected_at = [this] { return peers->reached_at(); },
+                             .move = [this](const std::string& to) { change_own_address(to); },
+                             .own_hosts = own_hosts});
   members_keeper.emplace(io, config.node.data_dir, config.cluster, metrics);
   auto hooks = Webhooks::open(io, config, webhook_secrets, metrics);
   if (!hooks) return std::move(hooks).error();
@@ -53,7 +54,7 @@ Result<Address, std::string> ControlPlane::listen() {
 }
 
 // Creates swim::Node and the components around it. Their callbacks may use `this`: none runs after stop().
-void ControlPlane::assemble() {
+void ControlPlane::create_components() {
   node.emplace(self, config::swim_config(config), Rng(random_bits()), now());
   net::TchannelOptions options;
   options.host_port = self;
@@ -64,7 +65,7 @@ void ControlPlane::assemble() {
   peers.emplace(
       io, options, limits::peer_connections,
       net::TchannelPeers::Events{.call = std::bind_front(&ControlPlane::dispatch, this),
-                                 .met = std::bind_front(&ControlPlane::on_met, this),
+                                 .met = std::bind_front(&ControlPlane::on_peer_handshake, this),
                                  .misbehaved = std::bind_front(&ControlPlane::on_misbehaved, this),
                                  .foreign = std::bind_front(&Workers::relay, &workers_),
                                  .turned_away = [this] { metrics.connections_too_many.add(); },
@@ -107,7 +108,7 @@ void ControlPlane::assemble() {
 }
 
 void ControlPlane::start() {
-  assemble();
+  create_components();
   arbiter_.start();
   workers_.key_service().on_release([this] { post([this] { handover_driver_.on_release(); }); });
   if (!may_own_keys())
@@ -118,7 +119,7 @@ void ControlPlane::start() {
                PeerPort::Events{.allows = std::bind_front(&ControlPlane::allows, this),
                                 .adopt = std::bind_front(&ControlPlane::adopt, this),
                                 .turned_away = std::bind_front(&ControlPlane::on_turned_away, this)});
-  use_security();
+  apply_security();
   seeds.emplace(io, config.join.seeds, members_keeper->remembered(), Rng(random_bits()), self,
                 config.join.refresh, std::bind_front(&ControlPlane::join_seeds, this));
   app->start();
@@ -142,13 +143,13 @@ void ControlPlane::on_join_timeout() {
   publish();
   if (drain.active()) return;
   const auto& wanted = config.join.seeds;
-  const bool alone = !wanted.empty() && !joining().joined && view->members.size() <= 1;
+  const bool alone = !wanted.empty() && !join_status().joined && view->members.size() <= 1;
   const bool was_ready = view->phase == api::Phase::ready || !arbiter_.verdict().outvoted_by.empty();
   if (was_ready && !alone) return;
   const std::string why =
       alone ? "none of the " + std::to_string(wanted.size()) + " seeds (join.seeds) has responded"
             : view->phase_reason;
-  end("not joined within " + print_duration(config.join.timeout) + " (join.timeout): " + why);
+  stop_and_exit("not joined within " + print_duration(config.join.timeout) + " (join.timeout): " + why);
 }
 
 void ControlPlane::join_seeds(const std::vector<std::string>& addresses) {
@@ -175,8 +176,8 @@ void ControlPlane::carry_out(swim::Outbox& outbox) {
   for (const auto& done : outbox.done)
     if (const auto task = tasks.extract(done.command_id)) task.mapped()(done);
   metrics.tchannel_connections.set(static_cast<std::int64_t>(peers->connections()));
-  if (view && Clock::now() - view_made >= limits::view_time) publish_soon();
-  rearm();
+  if (view && Clock::now() - view_made_at >= limits::view_time) publish_soon();
+  rearm_swim_timer();
 }
 
 // A seed that rejects this node is logged as a warning right away, whereas a seed that doesn't respond may
@@ -202,7 +203,7 @@ void ControlPlane::log_join_failure(const swim::JoinRound& round) {
 }
 
 void ControlPlane::on_notice(const swim::Notice& notice) {
-  obs::note(notice, metrics);
+  obs::log_notice(notice, metrics);
   arbiter_.on_notice(notice);
   if (const auto* round = std::get_if<swim::JoinRound>(&notice)) log_join_failure(*round);
   if (std::holds_alternative<swim::RingInputChanged>(notice)) view_maker.on_ring_input_changed();
@@ -212,15 +213,14 @@ void ControlPlane::on_notice(const swim::Notice& notice) {
     publish_soon();
     if (refuted->was_alive) check_own_address();
   }
-  if (const auto* judged =
-          std::get_if<swim::ReachabilityChecked>(&notice))  // posted to avoid a nested step()
-    post([this, reachable = judged->reachable] { address_keeper->on_judged(reachable); });
+  if (const auto* check = std::get_if<swim::ReachabilityChecked>(&notice))  // posted to avoid a nested step()
+    post([this, reachable = check->reachable] { address_keeper->on_reachability_checked(reachable); });
   // Building a view takes time proportional to the number of members, and every rollout adds more. So with a
   // long member list, changes that move no keys are batched, for a time that grows with the list.
   const auto rows = static_cast<int>(node->member_count());
   if (rows <= limits::few_members || std::holds_alternative<swim::RingInputChanged>(notice))
     return publish_soon();
-  view_timer_.at(view_made + rows * limits::view_pause_per_member);
+  view_timer_.at(view_made_at + rows * limits::view_pause_per_member);
 }
 
 CommandId ControlPlane::command_id(TaskDone done) {
@@ -268,7 +268,7 @@ std::optional<swim::SharedSetting> ControlPlane::find_mismatched_setting() const
                        compares_store ? std::optional<std::string_view>(store.id) : std::nullopt);
 }
 
-void ControlPlane::rearm() {
+void ControlPlane::rearm_swim_timer() {
   // SWIM pauses while another process has this address. No pings are sent then, so all peers would seem dead.
   swim_timer_.at(address_taken_by.empty() ? node->next_deadline() : never);
 }
@@ -288,8 +288,8 @@ void ControlPlane::publish() {
   if (const auto other = find_mismatched_setting(); std::exchange(mismatched_setting, other) != other)
     on_app(true);
   const auto next = view_maker.make(
-      *node, {drain.view(), joining(), kinds, *app, view_made = Clock::now(), cluster.app, mismatched_setting,
-              store.warnings, observer ? observer->view() : nullptr, arbiter_.verdict()});
+      *node, {drain.view(), join_status(), kinds, *app, view_made_at = Clock::now(), cluster.app,
+              mismatched_setting, store.warnings, observer ? observer->view() : nullptr, arbiter_.verdict()});
   handover_driver_.complete(*next);
   view = next;
   arbiter_.on_view();
@@ -313,7 +313,7 @@ void ControlPlane::remember_members() {
 
 // Returns the join status, which determines the node's phase. A node may start a new cluster if it is in its
 // own seed list and no other seed has responded by first_member_at.
-PhaseInput ControlPlane::joining() const {
+PhaseInput ControlPlane::join_status() const {
   PhaseInput input;
   input.address_taken_by = address_taken_by;
   input.seeds_looked_up = seeds && seeds->looked_up();
@@ -341,7 +341,7 @@ std::vector<std::string> ControlPlane::member_addresses() const {
   return others;
 }
 
-void ControlPlane::end(const std::string& error) {
+void ControlPlane::stop_and_exit(const std::string& error) {
   if (*stopped_) return;
   stop();
   on_end_(error);

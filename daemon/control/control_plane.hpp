@@ -170,22 +170,25 @@ class ControlPlane final : api::Admin, ControlState {
 
   // --- control_plane.cpp: startup, swim::Node's outputs, views and shutdown
   // Creates swim::Node and the components around it.
-  void assemble();
-  void end(const std::string& error);
+  void create_components();
+  void stop_and_exit(const std::string& error);
+  // Sends the calls and replies in the outbox, and handles its notices.
   void carry_out(swim::Outbox&);
+  // Returns a new id for a command to swim::Node, and registers `done` for its completion.
   [[nodiscard]] CommandId command_id(TaskDone done);
   void on_notice(const swim::Notice&);
   void log_join_failure(const swim::JoinRound&);
+  // Tells swim::Node whether this member can own keys. Call it when the app or the store has changed state.
   void on_app(bool is_urgent = false);  // `is_urgent` enters or leaves the ring without the usual delay
   [[nodiscard]] std::optional<swim::SharedSetting> find_mismatched_setting() const;
   // Sets swim_timer_ to swim::Node's next deadline.
-  void rearm();
+  void rearm_swim_timer();
   void publish_soon();
   void publish();
   void join_seeds(const std::vector<std::string>& addresses);
   void start_join_timeout();
   void on_join_timeout();
-  [[nodiscard]] PhaseInput joining() const;
+  [[nodiscard]] PhaseInput join_status() const;
   [[nodiscard]] std::vector<std::string> member_addresses() const;
   void remember_members();
   // Whether the settings allow this member to own keys, regardless of its app's health.
@@ -194,20 +197,22 @@ class ControlPlane final : api::Admin, ControlState {
   }
 
   // --- control_plane_peers.cpp: connections with other members, and this node's advertised address
+  // Routes an incoming TChannel call to the component that serves its endpoint.
   void dispatch(net::IncomingCall);
   [[nodiscard]] std::string load_for_ping() const;  // empty: pings carry no load
   void on_load(const std::string& peer, std::string_view load);
-  void use_security();
+  void apply_security();
   void adopt(PeerProtocol, net::Stream::Released, std::string remote);
+  // Whether security.allow_cidrs permits a connection from this host.
   [[nodiscard]] bool allows(const std::string& remote) const;
   void on_turned_away(PeerPort::TurnedAway, const std::string& peer);
   // Called when the TChannel handshake with a peer is complete.
-  void on_met(const net::TchannelIdentity&);
+  void on_peer_handshake(const net::TchannelIdentity&);
   void on_other_cluster(const std::string& peer, const ClusterId& theirs);
   void on_misbehaved(const std::string& peer, const std::string& what);
   void dial_unknown_peers();
   [[nodiscard]] std::string name_of(const std::string& address) const;
-  void move_to(const std::string& address);
+  void change_own_address(const std::string& address);
   // Checks whether another process has this node's advertised address. Called when a conflict is suspected.
   void check_own_address();
   void recheck_own_address();
@@ -216,29 +221,33 @@ class ControlPlane final : api::Admin, ControlState {
   void on_address_claimed(const net::TchannelIdentity& peer);  // the peer advertises this node's address
 
   // --- control_plane_admin.cpp: admin commands for the cluster as a whole
+  // Makes the member a tombstone. reap() does so for all faulty members.
   [[nodiscard]] api::Response evict(const std::string& member) override;
   [[nodiscard]] api::Response reap() override { return api::reaped_answer(forget_faulty()); }
+  // Contacts the seeds to merge a partitioned cluster.
   void heal(api::Reply) override;
+  // Joins the given peers, which may be host names.
   void join(const std::vector<std::string>& peers_to_join, api::Reply) override;
   void find_partitions(api::Reply) override;
   void report_cluster(api::Reply) override;
   void report(std::function<void(std::string)> done);  // builds this node's report (api/stats.hpp)
-  // Sends the question to all other members that run ringside. `done` receives this node's report (`own`),
-  // followed by theirs.
-  void ask_ringsides(std::string_view endpoint, std::string question, std::string own,
-                     std::function<void(std::vector<api::MemberReport>&)> done);
+  // Sends the question to all other members that run ringside. `done` receives this node's report
+  // (`own_report`), followed by theirs.
+  void query_ringside_members(std::string_view endpoint, std::string question, std::string own_report,
+                              std::function<void(std::vector<api::MemberReport>&)> done);
+  // Asks every member which member it considers the owner of the key.
   void ask_owners(const std::string& key, api::Reply) override;
   // Lists or changes the cluster keys of all members. A change is rejected while another one is in progress.
   void change_keyring(const api::KeyringCommand&, api::Reply) override;
   using OnKeys = std::function<void(const std::vector<api::MemberKeys>&)>;
-  void send_keyring_verb(const api::KeyringCommand&, OnKeys);
+  void send_keyring_command(const api::KeyringCommand&, OnKeys);
   // Handles another member's call to api::keyring_endpoint.
-  void receive_keyring_verb(const net::IncomingCall&);
+  void receive_keyring_command(const net::IncomingCall&);
   [[nodiscard]] std::size_t forget_faulty();  // returns how many faulty members were removed
   // Both heal functions contact the seeds or `hosts` to merge a partitioned cluster. `done` may be null.
   void heal_with_seeds(TaskDone done);
   void heal_with(const std::vector<std::string>& hosts, TaskDone done);
-  void join_found(const net::Resolved&, const api::Reply&);
+  void join_resolved_peers(const net::Resolved&, const api::Reply&);
 
   // --- control_plane_keys.cpp: queries about a single key
   void inspect_key(const std::string& key, api::Reply) override;
@@ -252,7 +261,7 @@ class ControlPlane final : api::Admin, ControlState {
   [[nodiscard]] api::Response register_app(const api::AppOverrides&) override;
   [[nodiscard]] api::Response unregister_app() override;
   [[nodiscard]] api::Response set_fault(const std::string& peer, const std::optional<Fault>&) override;
-  void move_app(std::string id, const config::AppSettings&);
+  void switch_app(std::string id, const config::AppSettings&);
 
   // --- control_plane_drain.cpp: draining and leaving
   [[nodiscard]] api::Response start_drain(std::optional<Millis> timeout) override;
@@ -262,11 +271,11 @@ class ControlPlane final : api::Admin, ControlState {
   [[nodiscard]] bool evicts_at_once() const;
   void leave_ring();
   // Tells the app which keys it is about to lose.
-  void tell_app();
-  void send_notice(const std::vector<std::string>& keys, bool complete);
+  void notify_app_of_drain();
+  void send_drain_notice(const std::vector<std::string>& keys, bool complete);
   void advance_drain();
   // Executes one step of the drain.
-  void take(Drain::Step);
+  void run_drain_step(Drain::Step);
   [[nodiscard]] Drain::Inputs drain_inputs() const;
 
   Workers& workers_;

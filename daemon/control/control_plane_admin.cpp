@@ -28,28 +28,28 @@ bool can_be_asked(const api::MemberView& member) {
   return !member.self && (reachable(member.status) || api::shown_status(member) == Status::alive);
 }
 
-api::Response conflict(const std::string& why) {
+api::Response conflict_response(const std::string& why) {
   return api::render({.code = Code::conflict, .detail = why});
 }
 
-// Sends the same call to many members, `at_once` at a time. Each member's result is stored in its Row.
+// Sends the same call to many members, `max_in_flight` at a time. Each member's result is stored in its Row.
 template <class Row>
 struct Survey {
   std::vector<Row> rows;  // one per member; rows[0] is this node's row, which the caller fills in advance
   // Sends the question to the row's member and calls back later. Returns false if it skips the member.
-  std::function<bool(const Row&, net::CallDone)> ask;
-  void (*take)(Row&, const net::CallResult&);
+  std::function<bool(const Row&, net::CallDone)> send_query;
+  void (*store_result)(Row&, const net::CallResult&);
   std::function<void(std::vector<Row>&)> done;
-  std::size_t at_once = limits::member_asks;
+  std::size_t max_in_flight = limits::member_asks;
   std::size_t next = 1, in_flight = 0;
 };
 
 template <class Row>
 void advance_survey(const std::shared_ptr<Survey<Row>>& survey) {
-  while (survey->next < survey->rows.size() && survey->in_flight < survey->at_once) {
+  while (survey->next < survey->rows.size() && survey->in_flight < survey->max_in_flight) {
     Row& row = survey->rows[survey->next++];
-    const bool asked = survey->ask(row, [survey, &row](const net::CallResult& result) {
-      survey->take(row, result);
+    const bool asked = survey->send_query(row, [survey, &row](const net::CallResult& result) {
+      survey->store_result(row, result);
       --survey->in_flight;
       advance_survey(survey);
     });
@@ -64,14 +64,14 @@ void start_survey(Survey<Row> survey) {
 }
 
 // A Survey::ask that sends `question` to every member.
-auto asking(net::TchannelPeers& peers, tchannel::CallRequest question) {
+auto make_survey_sender(net::TchannelPeers& peers, tchannel::CallRequest question) {
   return [&peers, question = std::move(question)](const auto& row, net::CallDone done) {
     peers.call(row.address, question, Clock::now() + limits::member_ask_time, std::move(done));
     return true;
   };
 }
 
-void take_keys(api::MemberKeys& row, const net::CallResult& result) {
+void store_keyring_result(api::MemberKeys& row, const net::CallResult& result) {
   if (!result) {
     row.reason = "it did not respond: " + result.error().message;
   } else if (result->arg3.size() > limits::tchannel_tool_bytes) {
@@ -111,7 +111,7 @@ void ControlPlane::heal_with(const std::vector<std::string>& hosts, TaskDone don
 
 void ControlPlane::heal(api::Reply reply) {
   heal_with_seeds([reply = std::move(reply)](const swim::Done& done) {
-    reply(done.error.empty() ? api::healed_answer(done.targets) : conflict(done.error));
+    reply(done.error.empty() ? api::healed_answer(done.targets) : conflict_response(done.error));
   });
 }
 
@@ -121,14 +121,14 @@ void ControlPlane::join(const std::vector<std::string>& peers_to_join, api::Repl
         api::render({.code = Code::overloaded, .detail = "another join is in progress on this node"}));
   peer_resolver->resolve(peers_to_join, [this, reply = std::move(reply)](const net::Resolved& resolved) {
     resolving_peers = false;
-    join_found(resolved, reply);
+    join_resolved_peers(resolved, reply);
   });
 }
 
 // Joins the resolved peers. Uses heal_with(), because joining is the same operation as healing a partition.
-void ControlPlane::join_found(const net::Resolved& resolved, const api::Reply& reply) {
+void ControlPlane::join_resolved_peers(const net::Resolved& resolved, const api::Reply& reply) {
   heal_with(resolved.addresses, [this, resolved, reply](const swim::Done& done) {
-    if (!done.error.empty()) return reply(conflict(done.error));
+    if (!done.error.empty()) return reply(conflict_response(done.error));
     publish();
     std::vector<api::JoinedPeer> joined;
     for (const std::string& address : resolved.addresses) {
@@ -149,12 +149,12 @@ void ControlPlane::find_partitions(api::Reply reply) {
   std::vector<api::AskedMember> rows{{view->name, view->address, view->membership_checksum}};
   for (const auto& member : view->members)
     if (can_be_asked(member)) rows.push_back({member.name, member.address, {}});
-  const auto take = [](api::AskedMember& row, const net::CallResult& result) {
+  const auto store_result = [](api::AskedMember& row, const net::CallResult& result) {
     if (result) row.checksum = api::membership_checksum_in(result->arg3);
   };
   start_survey<api::AskedMember>({std::move(rows),
-                                  asking(*peers, json_call(ringpop::service, "/admin/stats", "")), take,
-                                  [reply, warnings = view->warnings](const auto& all) {
+                                  make_survey_sender(*peers, json_call(ringpop::service, "/admin/stats", "")),
+                                  store_result, [reply, warnings = view->warnings](const auto& all) {
                                     reply(api::partitions_answer(all, warnings));
                                   }});
 }
@@ -162,39 +162,43 @@ void ControlPlane::find_partitions(api::Reply reply) {
 void ControlPlane::ask_owners(const std::string& key, api::Reply reply) {
   publish();
   const std::string question = api::owner_lookup_body(key).value_or("{}");  // the API has checked the key
-  const std::string own = api::answer_ringpop_admin("/admin/lookup", question, *view, nullptr)->body;
-  std::vector<api::OwnerLookupResult> rows{{view->name, view->address, own}};
+  const std::string own_report = api::answer_ringpop_admin("/admin/lookup", question, *view, nullptr)->body;
+  std::vector<api::OwnerLookupResult> rows{{view->name, view->address, own_report}};
   for (const auto& member : view->members)
     if (can_be_asked(member)) rows.push_back({member.name, member.address, {}});
-  const auto take = [](api::OwnerLookupResult& row, const net::CallResult& result) {
+  const auto store_result = [](api::OwnerLookupResult& row, const net::CallResult& result) {
     if (result) row.answer = result->arg3;
   };
   start_survey<api::OwnerLookupResult>(
-      {std::move(rows), asking(*peers, json_call(ringpop::service, "/admin/lookup", question)), take,
+      {std::move(rows), make_survey_sender(*peers, json_call(ringpop::service, "/admin/lookup", question)),
+       store_result,
        [shown = view, key, reply](const auto& all) { reply(api::owners_answer(*shown, key, all)); }});
 }
 
-void ControlPlane::ask_ringsides(std::string_view endpoint, std::string question, std::string own,
-                                 std::function<void(std::vector<api::MemberReport>&)> done) {
-  std::vector<api::MemberReport> rows{{view->address, std::move(own)}};
+void ControlPlane::query_ringside_members(std::string_view endpoint, std::string question,
+                                          std::string own_report,
+                                          std::function<void(std::vector<api::MemberReport>&)> done) {
+  std::vector<api::MemberReport> rows{{view->address, std::move(own_report)}};
   for (const auto& member : view->members) {
     // A draining member has left the ring, but still has requests in flight and pinned keys.
     const bool serves = !member.self && !member.unreachable && api::still_serves(*view, member);
     if ((can_be_asked(member) || serves) && !is_ringpop(member.kind)) rows.push_back({member.address});
   }
-  const auto take = [](api::MemberReport& row, const net::CallResult& result) {
+  const auto store_result = [](api::MemberReport& row, const net::CallResult& result) {
     if (result && result->code == 0) row.report = result->arg3;
   };
   start_survey<api::MemberReport>(
-      {std::move(rows), asking(*peers, json_call(net::ringside_service, endpoint, std::move(question))), take,
-       std::move(done)});
+      {std::move(rows),
+       make_survey_sender(*peers, json_call(net::ringside_service, endpoint, std::move(question))),
+       store_result, std::move(done)});
 }
 
 void ControlPlane::report_cluster(api::Reply reply) {
   publish();
-  report([this, reply](std::string own) {
-    ask_ringsides(api::report_endpoint, "", std::move(own),
-                  [shown = view, reply](const auto& all) { reply(api::cluster_answer(*shown, all)); });
+  report([this, reply](std::string own_report) {
+    query_ringside_members(
+        api::report_endpoint, "", std::move(own_report),
+        [shown = view, reply](const auto& all) { reply(api::cluster_answer(*shown, all)); });
   });
 }
 
@@ -207,100 +211,106 @@ void ControlPlane::report(std::function<void(std::string)> done) {
 // Changes the cluster keys on all members. Asks every member for its keys, rejects a change that would
 // disconnect members (api/keyring.hpp), sends the change to every member, and responds with a row for each.
 // The calls belong to the service `ringside` and require TLS, so both sides must already have a cluster key.
-void ControlPlane::change_keyring(const api::KeyringCommand& verb, api::Reply reply) {
+void ControlPlane::change_keyring(const api::KeyringCommand& command, api::Reply reply) {
   using Kind = api::KeyringCommand::Kind;
-  const auto apply = [this, verb](const api::Reply& to) {
-    send_keyring_verb(verb, [to](const auto& rows) {
+  const auto apply = [this, command](const api::Reply& to) {
+    send_keyring_command(command, [to](const auto& rows) {
       const std::string& own_refusal = rows.front().reason;
       to(own_refusal.empty() ? api::keyring_answer(rows) : api::keyring_refusal(own_refusal));
     });
   };
-  if (verb.kind == Kind::list) return apply(reply);
+  if (command.kind == Kind::list) return apply(reply);
   if (std::exchange(changing_keys, true))
     return reply(api::keyring_refusal("another keyring change is in progress on this node"));
   const api::Reply done = [this, reply = std::move(reply)](api::Response response) {
     changing_keys = false;
     reply(std::move(response));
   };
-  if (verb.kind == Kind::install) return apply(done);
-  send_keyring_verb({}, [apply, verb, done](const auto& rows) {
+  if (command.kind == Kind::install) return apply(done);
+  send_keyring_command({}, [apply, command, done](const auto& rows) {
     if (!rows.front().reason.empty()) return done(api::keyring_refusal(rows.front().reason));
-    auto errors = api::validation_errors(verb, rows);
+    auto errors = api::validation_errors(command, rows);
     if (errors.empty()) return apply(done);
-    const std::string what = verb.kind == Kind::use ? " cannot be used yet" : " cannot be removed";
+    const std::string what = command.kind == Kind::use ? " cannot be used yet" : " cannot be removed";
     const auto count = errors.size();
-    done(api::keyring_refusal("the key " + verb.id + what + ": " + std::to_string(count) +
+    done(api::keyring_refusal("the key " + command.id + what + ": " + std::to_string(count) +
                                   (count == 1 ? " reason" : " reasons") + " against it; nothing was changed",
                               std::move(errors)));
   });
 }
 
 // Runs a keyring command on this node (the first row) and, if that succeeds, on the other members.
-void ControlPlane::send_keyring_verb(const api::KeyringCommand& verb, OnKeys done) {
-  const auto question = json_call(net::ringside_service, api::keyring_endpoint, api::to_json(verb));
-  const auto ask = [this, question](const api::MemberKeys& row, net::CallDone answered) {
+void ControlPlane::send_keyring_command(const api::KeyringCommand& command, OnKeys done) {
+  const auto question = json_call(net::ringside_service, api::keyring_endpoint, api::to_json(command));
+  const auto send_query = [this, question](const api::MemberKeys& row, net::CallDone answered) {
     if (row.ringside)
       peers->call_secured(row.address, question, Clock::now() + limits::keyring_ask_time,
                           std::move(answered));
     return row.ringside;
   };
-  const auto finish = [done](std::vector<api::MemberKeys>& rows) {
+  const auto drop_departed_and_finish = [done](std::vector<api::MemberKeys>& rows) {
     std::erase_if(rows, [](const api::MemberKeys& row) { return row.left && !row.reason.empty(); });
     done(rows);
   };
-  settings_.change_keys(verb, [this, ask, finish, done](api::Configuration::KeyIds own) {
-    publish();
-    if (!own) return done({{.name = view->name, .address = view->address, .reason = own.error()}});
-    std::vector<api::MemberKeys> rows{{.name = view->name, .address = view->address, .ids = std::move(*own)}};
-    for (const auto& member : view->members) {
-      if (member.self || member.status == Status::faulty || member.status == Status::tombstone) continue;
-      const bool is_ringside = !is_ringpop(kinds.of(member.address));
-      rows.push_back({.name = member.name,
-                      .address = member.address,
-                      .reason = is_ringside ? "" : "not a ringside",
-                      .ringside = is_ringside,
-                      .left = is_ringside && api::shown_status(member) == Status::leave});
-    }
-    start_survey<api::MemberKeys>({std::move(rows), ask, take_keys, finish, limits::keyring_asks});
-  });
+  settings_.change_keys(
+      command, [this, send_query, drop_departed_and_finish, done](api::Configuration::KeyIds own_report) {
+        publish();
+        if (!own_report)
+          return done({{.name = view->name, .address = view->address, .reason = own_report.error()}});
+        std::vector<api::MemberKeys> rows{
+            {.name = view->name, .address = view->address, .ids = std::move(*own_report)}};
+        for (const auto& member : view->members) {
+          if (member.self || member.status == Status::faulty || member.status == Status::tombstone) continue;
+          const bool is_ringside = !is_ringpop(kinds.of(member.address));
+          rows.push_back({.name = member.name,
+                          .address = member.address,
+                          .reason = is_ringside ? "" : "not a ringside",
+                          .ringside = is_ringside,
+                          .left = is_ringside && api::shown_status(member) == Status::leave});
+        }
+        start_survey<api::MemberKeys>({std::move(rows), send_query, store_keyring_result,
+                                       drop_departed_and_finish, limits::keyring_asks});
+      });
 }
 
-void ControlPlane::receive_keyring_verb(const net::IncomingCall& call) {
+void ControlPlane::receive_keyring_command(const net::IncomingCall& call) {
   const auto refuse = [responder = call.responder](const std::string& why) {
     reject(responder, "ringside.keys-refused", why);
   };
   if (!call.secured) return refuse("the keyring can only be managed over TLS between members");
   if (call.request.arg3.size() > limits::tchannel_tool_bytes) return refuse("the body is too large");
-  const auto verb = api::read_keyring_command(call.request.arg3);
-  if (!verb) return refuse(verb.error());
-  settings_.change_keys(*verb, [refuse, responder = call.responder](const api::Configuration::KeyIds& ids) {
-    if (!ids) return refuse(ids.error());
-    responder.answer(0, api::ids_to_json(*ids));
-  });
+  const auto command = api::read_keyring_command(call.request.arg3);
+  if (!command) return refuse(command.error());
+  settings_.change_keys(*command,
+                        [refuse, responder = call.responder](const api::Configuration::KeyIds& ids) {
+                          if (!ids) return refuse(ids.error());
+                          responder.answer(0, api::ids_to_json(*ids));
+                        });
 }
 
 api::Response ControlPlane::change_self(const api::SelfPatch& patch) {
-  if (drain.leaving()) return conflict("this node is leaving");
+  if (drain.leaving()) return conflict_response("this node is leaving");
   publish();
-  auto wanted = api::patched(*view, words, patch);
+  auto wanted = api::patched(*view, labels_and_weight, patch);
   if (!wanted) return std::move(wanted).error();
-  if (*wanted != words) {
-    words = std::move(*wanted);
-    const auto labels = joined(words.labels, ",", [](const auto& l) { return l.first + "=" + l.second; });
-    obs::log(Level::info, "self_changed", {{"labels", labels}, {"weight", words.weight}});
-    step(&swim::Node::set_labels_and_weight, words.labels, words.weight);
+  if (*wanted != labels_and_weight) {
+    labels_and_weight = std::move(*wanted);
+    const auto labels =
+        joined(labels_and_weight.labels, ",", [](const auto& l) { return l.first + "=" + l.second; });
+    obs::log(Level::info, "self_changed", {{"labels", labels}, {"weight", labels_and_weight.weight}});
+    step(&swim::Node::set_labels_and_weight, labels_and_weight.labels, labels_and_weight.weight);
     publish();
   }
   return api::self_answer({*view, all_metrics, now().wall});
 }
 
 api::Response ControlPlane::register_app(const api::AppOverrides& overrides) {
-  if (drain.leaving()) return conflict("this node is leaving");
+  if (drain.leaving()) return conflict_response("this node is leaving");
   auto wanted = settings_.read_app(overrides);
   if (!wanted) return api::bad_app_answer(std::move(wanted).error());
   const bool is_new = app->settings().address.empty();
   obs::log(Level::info, "app_registered", {{"id", overrides.id}, {"app", wanted->address}});
-  move_app(overrides.id, *wanted);
+  switch_app(overrides.id, *wanted);
   return api::app_answer({*view, all_metrics, now().wall}, is_new ? 201 : 200);
 }
 
@@ -308,11 +318,11 @@ api::Response ControlPlane::unregister_app() {
   if (app->settings().address.empty()) return api::no_content();
   obs::log(Level::info, "app_unregistered",
            {{"app", app->settings().address}, {"meaning", "its keys move to other members"}});
-  move_app("", {});
+  switch_app("", {});
   return api::no_content();
 }
 
-void ControlPlane::move_app(std::string id, const config::AppSettings& to) {
+void ControlPlane::switch_app(std::string id, const config::AppSettings& to) {
   view_maker.base.app_id = std::move(id);
   if (to != app->settings()) app->move(to);
   publish();
@@ -331,8 +341,8 @@ api::Response ControlPlane::set_fault(const std::string& peer, const std::option
     changed.by_address[peer] = *fault;
   }
   if (changed.by_address.size() > limits::faults)
-    return conflict("at most " + std::to_string(limits::faults) +
-                    " faults at once; * stands for all members");
+    return conflict_response("at most " + std::to_string(limits::faults) +
+                             " faults at once; * stands for all members");
   faults = changed.empty() ? nullptr : std::make_shared<const Faults>(std::move(changed));
   const Fault shown = fault.value_or(Fault{});
   obs::log(Level::warn, fault ? "fault_made" : "fault_mended",

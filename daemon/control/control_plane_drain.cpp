@@ -15,7 +15,7 @@ namespace {
 
 using obs::Level;
 
-constexpr auto drain_check = std::chrono::milliseconds(50);
+constexpr auto drain_poll_interval = std::chrono::milliseconds(50);
 
 api::Response refuse_drain(std::string why) {
   return api::render({.code = api::Code::conflict, .detail = std::move(why)});
@@ -79,16 +79,16 @@ void ControlPlane::leave_ring() {
 
 // Tells the app which keys it is about to lose. This node keeps the keys until the app responds or times out.
 // A node that has not joined skips the notice: it has served no keys, so waiting would only delay the drain.
-void ControlPlane::tell_app() {
+void ControlPlane::notify_app_of_drain() {
   app_ready = !view->has_joined || app->app().state != api::AppState::up ||
               app->settings().protocol != config::AppProtocol::http1;
   if (app_ready) return;
   workers_.gather_served_keys(unless_stopped([this](const std::vector<std::string>& keys, bool complete) {
-    if (drain.view().state == api::DrainState::preparing) send_notice(keys, complete);
+    if (drain.view().state == api::DrainState::preparing) send_drain_notice(keys, complete);
   }));
 }
 
-void ControlPlane::send_notice(const std::vector<std::string>& keys, bool complete) {
+void ControlPlane::send_drain_notice(const std::vector<std::string>& keys, bool complete) {
   const Millis limit = config.drain.app_timeout;
   const std::string body = api::drain_notice(*view, keys, complete, now().wall + limit);
   const std::string& origin = app->settings().origin;
@@ -148,13 +148,14 @@ void ControlPlane::advance_drain() {
   for (;;) {
     const auto step = drain.poll(Clock::now(), drain_inputs());
     if (step == Drain::Step::none) break;
-    take(step);
+    run_drain_step(step);
     if (*stopped_) return;
   }
-  if (drain.view().state != api::DrainState::drained || drain.leaving()) drain_timer_.after(drain_check);
+  if (drain.view().state != api::DrainState::drained || drain.leaving())
+    drain_timer_.after(drain_poll_interval);
 }
 
-void ControlPlane::take(Drain::Step step) {
+void ControlPlane::run_drain_step(Drain::Step step) {
   const auto cut = [this](bool all) {
     using Gauges = obs::WorkerMetrics;
     const Drain::Inputs inputs = drain_inputs();
@@ -173,7 +174,7 @@ void ControlPlane::take(Drain::Step step) {
   const bool evicts_last = config.drain.status == config::GoodbyeStatus::faulty && !evicts_at_once();
   switch (step) {
     case Drain::Step::none: return;
-    case Drain::Step::tell_app: return tell_app();
+    case Drain::Step::tell_app: return notify_app_of_drain();
     case Drain::Step::announce: return leave_ring();
     case Drain::Step::show:
       if (drain.view().state == api::DrainState::drained)
@@ -196,7 +197,7 @@ void ControlPlane::take(Drain::Step step) {
         workers_empty = true;
         advance_drain();
       }));
-    case Drain::Step::exit: return end("");
+    case Drain::Step::exit: return stop_and_exit("");
   }
 }
 

@@ -11,9 +11,10 @@ namespace ringside::control {
 
 void ControlPlane::inspect_key(const std::string& key, api::Reply reply) {
   const auto ask_members = [this, key, reply = std::move(reply)](const Alarm& alarm) {
-    report_key(key, [=, this](std::string own) {
-      ask_ringsides(api::key_endpoint, api::to_json(api::KeyReportRequest{key}), std::move(own),
-                    [=, shown = view](const auto& all) { reply(api::key_answer(*shown, key, alarm, all)); });
+    report_key(key, [=, this](std::string own_report) {
+      query_ringside_members(
+          api::key_endpoint, api::to_json(api::KeyReportRequest{key}), std::move(own_report),
+          [=, shown = view](const auto& all) { reply(api::key_answer(*shown, key, alarm, all)); });
     });
   };
   // The user may be inspecting the key precisely because the store hangs, so reading the alarm has a timeout.
@@ -21,10 +22,10 @@ void ControlPlane::inspect_key(const std::string& key, api::Reply reply) {
       std::make_shared<Alarm>("the store did not respond within " + print_duration(limits::member_ask_time));
   const auto timer = std::make_shared<boost::asio::steady_timer>(io, limits::member_ask_time);
   timer->async_wait(unless_stopped([timer, alarm, ask_members](const auto&) { ask_members(*alarm); }));
-  workers_.read_alarm(key, [this, waits = std::weak_ptr(timer), alarm](Alarm found) {
-    post([waits, alarm, found] {
+  workers_.read_alarm(key, [this, weak_timer = std::weak_ptr(timer), alarm](Alarm found) {
+    post([weak_timer, alarm, found] {
       *alarm = found;
-      if (const auto still = waits.lock()) still->cancel();
+      if (const auto live_timer = weak_timer.lock()) live_timer->cancel();
     });
   });
 }
@@ -37,10 +38,10 @@ void ControlPlane::report_key(const std::string& key, std::function<void(std::st
 
 void ControlPlane::find_past_owner(const std::string& key, WallTime at, api::Reply reply) {
   publish();
-  ask_ringsides(api::past_owner_endpoint, api::to_json(api::KeyReportRequest{key, at}),
-                api::past_owner_report(*view, key, at), [key, at, reply = std::move(reply)](const auto& all) {
-                  reply(api::past_owner_answer(key, at, all));
-                });
+  query_ringside_members(
+      api::past_owner_endpoint, api::to_json(api::KeyReportRequest{key, at}),
+      api::past_owner_report(*view, key, at),
+      [key, at, reply = std::move(reply)](const auto& all) { reply(api::past_owner_answer(key, at, all)); });
 }
 
 void ControlPlane::receive_key_question(const net::IncomingCall& call) {
@@ -48,8 +49,9 @@ void ControlPlane::receive_key_question(const net::IncomingCall& call) {
   if (!question) return reject(call.responder, "ringside.bad-request", "the body names no valid key");
   if (call.request.arg1 == api::past_owner_endpoint)
     return call.responder.answer(0, api::past_owner_report(*view, question->key, question->at));
-  report_key(question->key,
-             [responder = call.responder](std::string own) { responder.answer(0, std::move(own)); });
+  report_key(question->key, [responder = call.responder](std::string own_report) {
+    responder.answer(0, std::move(own_report));
+  });
 }
 
 }  // namespace ringside::control

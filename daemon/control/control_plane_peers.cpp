@@ -62,18 +62,20 @@ void ControlPlane::dispatch(net::IncomingCall call) {
     if (ringpop_tools_.serve(call)) return;
   }
   if (request.service == net::ringside_service && request.arg1 == api::keyring_endpoint)
-    return receive_keyring_verb(call);
+    return receive_keyring_command(call);
   if (request.service == net::ringside_service && view && is_trusted) {
     if (request.arg1 == ownership::held_keys_endpoint || request.arg1 == ownership::released_keys_endpoint)
       return handover_driver_.receive(call);
     if (request.arg1 == has_store_endpoint) return arbiter_.receive(call);
-    if (request.arg1 == ownership::lost_keys_endpoint) return handover_driver_.receive_loss(call);
+    if (request.arg1 == ownership::lost_keys_endpoint) return handover_driver_.receive_unpin_request(call);
     if (request.arg1 == ownership::learned_keys_endpoint || request.arg1 == ownership::still_held_endpoint)
       return directory_.receive(call);
     if (request.arg1 == api::key_endpoint || request.arg1 == api::past_owner_endpoint)
       return receive_key_question(call);
     if (request.arg1 == api::report_endpoint)
-      return report([responder = call.responder](std::string own) { responder.answer(0, std::move(own)); });
+      return report([responder = call.responder](std::string own_report) {
+        responder.answer(0, std::move(own_report));
+      });
   }
   call.responder.fail(tchannel::ErrorCode::bad_request, "no handler for service \"" + request.service +
                                                             "\" and method \"" + request.arg1 + "\"");
@@ -84,10 +86,10 @@ void ControlPlane::set_security(security::PeerSecurity between_members, security
   security = std::move(between_members);
   app_token = std::move(for_app);
   webhook_secrets = std::move(for_webhooks);
-  use_security();
+  apply_security();
 }
 
-void ControlPlane::use_security() {
+void ControlPlane::apply_security() {
   if (!port) return;
   port->take(security.takes_plain, security.tls != nullptr);
   peers->set_security(security);
@@ -120,7 +122,8 @@ bool ControlPlane::allows(const std::string& remote) const {
 
 void ControlPlane::on_turned_away(PeerPort::TurnedAway why, const std::string& peer) {
   using Why = PeerPort::TurnedAway;
-  const auto refused = [&](obs::Counter& counter, const char* event, const char* cause, const char* remedy) {
+  const auto count_and_log = [&](obs::Counter& counter, const char* event, const char* cause,
+                                 const char* remedy) {
     counter.add();
     if (!peer_warnings.due(Clock::now())) return;  // the log is rate-limited, the counter is not
     obs::log(Level::warn, event, {{"peer", peer}, {"cause", cause}, {"remedy", remedy}});
@@ -129,22 +132,22 @@ void ControlPlane::on_turned_away(PeerPort::TurnedAway why, const std::string& p
     case Why::too_many: return metrics.connections_too_many.add();
     case Why::silent: return metrics.connections_silent.add();
     case Why::stranger:
-      return refused(metrics.connections_strangers, "stranger_refused",
-                     "its address is not in security.allow_cidrs",
-                     "if it is a member, add its network there");
+      return count_and_log(metrics.connections_strangers, "stranger_refused",
+                           "its address is not in security.allow_cidrs",
+                           "if it is a member, add its network there");
     case Why::plain:
-      return refused(metrics.connections_plain, "plain_peer_refused",
-                     "it connected without TLS, which this member requires",
-                     "give it the same security.cluster_key_file; during a migration to TLS, set "
-                     "security.tls.plain: accept on this member");
+      return count_and_log(metrics.connections_plain, "plain_peer_refused",
+                           "it connected without TLS, which this member requires",
+                           "give it the same security.cluster_key_file; during a migration to TLS, set "
+                           "security.tls.plain: accept on this member");
     case Why::tls:
-      return refused(metrics.connections_tls, "tls_peer_refused",
-                     "it connected with TLS, but this member has no key for it",
-                     "give this member the same security.cluster_key_file");
+      return count_and_log(metrics.connections_tls, "tls_peer_refused",
+                           "it connected with TLS, but this member has no key for it",
+                           "give this member the same security.cluster_key_file");
   }
 }
 
-void ControlPlane::on_met(const net::TchannelIdentity& peer) {
+void ControlPlane::on_peer_handshake(const net::TchannelIdentity& peer) {
   if (peer.host_port == self && !peer.instance.empty() && peer.instance != instance) on_address_claimed(peer);
   // A node without an app.id adopts the peer's app.id, but only if this node opened the connection.
   if (cluster.app.empty() && !peer.cluster.app.empty() && peer.dialled) {
@@ -152,9 +155,11 @@ void ControlPlane::on_met(const net::TchannelIdentity& peer) {
     post([this] { peers->introduce(self, cluster); });
   }
   if (kinds.learn(peer)) publish_soon();
-  const bool fits = config.ring.identity == config::Identity::address && config.node.labels.empty();
+  const bool is_ringpop_compatible =
+      config.ring.identity == config::Identity::address && config.node.labels.empty();
   if (peer.host_port.empty()) return;  // a client, not a member
-  if (fits || peer.language != "node" || node_peers_named.size() >= limits::node_peers_named) return;
+  if (is_ringpop_compatible || peer.language != "node" || node_peers_named.size() >= limits::node_peers_named)
+    return;
   if (!node_peers_named.insert(peer.host_port).second) return;
   obs::log(Level::error, "ringpop_node_peer",
            {{"peer", peer.host_port},
@@ -204,7 +209,7 @@ std::string ControlPlane::name_of(const std::string& address) const {
   return member == nullptr || member->name == address ? "" : member->name;
 }
 
-void ControlPlane::move_to(const std::string& to) {
+void ControlPlane::change_own_address(const std::string& to) {
   self = to;
   seeds->set_self(self);
   if (!address_taken_by.empty()) on_address_free();  // the new address has no known conflict
@@ -216,8 +221,9 @@ void ControlPlane::move_to(const std::string& to) {
 // Dials this node's advertised address to see whether another process answers, and repeats while one does.
 // A response is ignored if this node has changed its address since the dial.
 void ControlPlane::check_own_address() {
-  peers->identify(self, [this, asked = self](const net::TchannelIdentity& there) {
-    if (asked == self && there.instance != instance) on_address_taken(there);
+  peers->identify(self, [this, dialled_address = self](const net::TchannelIdentity& responder_identity) {
+    if (dialled_address == self && responder_identity.instance != instance)
+      on_address_taken(responder_identity);
   });
   if (!address_taken_by.empty()) address_timer_.after(3 * limits::own_address_time);
 }
@@ -234,7 +240,7 @@ void ControlPlane::on_address_free() {
   address_taken_by.clear();
   address_timer_.cancel();
   transport->set_silent(false);
-  rearm();
+  rearm_swim_timer();
   publish_soon();
 }
 
@@ -249,10 +255,11 @@ void ControlPlane::on_address_taken(const net::TchannelIdentity& by) {
             {"meaning", "other members cannot distinguish the two. This one serves no keys"},
             {"remedy", "give each member its own advertise address (--advertise)"}});
   transport->set_silent(true);
-  rearm();
+  rearm_swim_timer();
   publish_soon();
   check_own_address();
-  address_keeper->on_judged(false);  // may switch to another address, if ringside chose the current one
+  address_keeper->on_reachability_checked(
+      false);  // may switch to another address, if ringside chose the current one
 }
 
 // A peer advertises this node's address. Both members dial that address to learn which of them has it.

@@ -54,7 +54,7 @@ struct ControlState {
   obs::ControlMetrics& metrics = all_metrics.control;
   net::Timers timers{io};
 
-  // The components, created by ControlPlane::listen(), assemble() and start().
+  // The components, created by ControlPlane::listen(), create_components() and start().
   std::optional<net::ListeningSocket> listening;
   std::optional<swim::Node> node;
   std::optional<net::TchannelPeers> peers;
@@ -79,7 +79,7 @@ struct ControlState {
   // `view` is the most recently published view; the other fields serve to build and schedule the next one.
   ViewMaker view_maker{config, metrics, random_bits()};
   api::ViewPtr view;
-  Instant view_made{};
+  Instant view_made_at{};
   bool publish_posted = false;
 
   Drain drain{{.notice = config.drain.notice,
@@ -100,7 +100,8 @@ struct ControlState {
   Instant first_member_at = never;       // when this node may start a cluster if no seed responds
   Instant join_fails_since = never;      // since when no seed has responded in any join round
 
-  api::LabelsAndWeight words{config.node.labels, config.node.weight};  // the current labels and weight
+  api::LabelsAndWeight labels_and_weight{config.node.labels,
+                                         config.node.weight};  // the current labels and weight
   struct {
     std::string id, trouble;
     bool lacks_connections = false;

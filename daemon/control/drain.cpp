@@ -13,16 +13,16 @@ namespace ringside::control {
 using api::DrainState;
 
 void Drain::start(Now now, Millis timeout) {
-  if (!active()) prepare(now);
+  if (!active()) begin_preparing(now);
   if (!leaving()) set_deadline(now, timeout);
 }
 
-void Drain::leave(Now now, Millis timeout, bool anew) {
+void Drain::leave(Now now, Millis timeout, bool announce_again) {
   if (leaving()) return;
-  if (!active()) prepare(now);
-  if (anew && view_.state != DrainState::preparing) {  // tells the members again, but not the app
+  if (!active()) begin_preparing(now);
+  if (announce_again && view_.state != DrainState::preparing) {  // tells the members again, but not the app
     view_.state = DrainState::preparing;
-    app_asked_ = true;
+    is_app_told_ = true;
     prepare_until_ = now.steady;
   }
   view_.leaving = true;
@@ -31,7 +31,7 @@ void Drain::leave(Now now, Millis timeout, bool anew) {
 
 void Drain::cancel() {
   view_ = {};
-  gone_until_ = never;
+  abort_wait_until_ = never;
 }
 
 void Drain::hurry(Now now) {
@@ -39,24 +39,24 @@ void Drain::hurry(Now now) {
   if (now.steady < deadline_) set_deadline(now, Millis{0});
 }
 
-void Drain::prepare(Now now) {
+void Drain::begin_preparing(Now now) {
   view_.state = DrainState::preparing;
   view_.since = now.wall;
-  app_asked_ = options_.prepare == Millis::zero();
+  is_app_told_ = options_.prepare == Millis::zero();
   prepare_until_ = now.steady + options_.prepare;
 }
 
-Drain::Step Drain::announce(Instant now) {
+Drain::Step Drain::begin_announcing(Instant now) {
   notice_until_ = now + options_.notice;
   announce_until_ = now + options_.announce_timeout;
-  return go(DrainState::announcing, Step::announce);
+  return enter_state(DrainState::announcing, Step::announce);
 }
 
 void Drain::set_deadline(Now now, Millis timeout) {
   halfway_ = now.steady + timeout / 2;
   deadline_ = now.steady + timeout;
   view_.deadline = now.wall + timeout;
-  gone_until_ = never;
+  abort_wait_until_ = never;
 }
 
 Drain::Step Drain::poll(Instant now, const Inputs& inputs) {
@@ -67,29 +67,31 @@ Drain::Step Drain::poll(Instant now, const Inputs& inputs) {
   switch (view_.state) {
     case DrainState::none: return Step::none;
     case DrainState::preparing:
-      if (!std::exchange(app_asked_, true)) return Step::tell_app;
-      return inputs.app_ready || now >= prepare_until_ || now >= deadline_ ? announce(now) : Step::none;
+      if (!std::exchange(is_app_told_, true)) return Step::tell_app;
+      return inputs.app_ready || now >= prepare_until_ || now >= deadline_ ? begin_announcing(now)
+                                                                           : Step::none;
     case DrainState::announcing: {
-      const bool over = now >= notice_until_ && (inputs.announced || now >= announce_until_);
-      return over || now >= deadline_ ? go(DrainState::finishing, Step::show) : Step::none;
+      const bool is_over = now >= notice_until_ && (inputs.announced || now >= announce_until_);
+      return is_over || now >= deadline_ ? enter_state(DrainState::finishing, Step::show) : Step::none;
     }
-    case DrainState::finishing: return finish(now, inputs);
+    case DrainState::finishing: return poll_finishing(now, inputs);
     case DrainState::drained:
       return leaving() && (!inputs.features_delay_exit || now >= deadline_) ? begin_to_depart(now)
                                                                             : Step::none;
-    case DrainState::departing: return depart(now, inputs);
+    case DrainState::departing: return poll_departing(now, inputs);
   }
   return Step::none;
 }
 
-Drain::Step Drain::finish(Instant now, const Inputs& inputs) {
-  const bool stays = leaving() && ((options_.app_first && !inputs.app_ended) || inputs.features_delay_exit);
+Drain::Step Drain::poll_finishing(Instant now, const Inputs& inputs) {
+  const bool must_stay =
+      leaving() && ((options_.app_first && !inputs.app_ended) || inputs.features_delay_exit);
   const bool has_keys = (inputs.sessions > 0 || inputs.has_keys_to_release) && !view_.overdue;
-  if (inputs.at_app == 0 && !has_keys && !stays) return go(DrainState::drained, Step::show);
+  if (inputs.at_app == 0 && !has_keys && !must_stay) return enter_state(DrainState::drained, Step::show);
   // The ring's last member may never become idle, so it departs without being drained. However, departing
   // closes the listeners through which the app saves state. So the member first waits for running turns to
   // finish, and stops accepting new ones after last_turns.
-  if (leaving() && inputs.last && !stays) {
+  if (leaving() && inputs.last && !must_stay) {
     if (inputs.turns == 0) return begin_to_depart(now);
     if (view_.closes_at == never) {
       view_.closes_at = now + options_.last_turns;
@@ -97,13 +99,13 @@ Drain::Step Drain::finish(Instant now, const Inputs& inputs) {
     }
   }
   if (now < deadline_) return Step::none;
-  if (gone_until_ == never) {
-    gone_until_ = now + limits::drain_close_time;
+  if (abort_wait_until_ == never) {
+    abort_wait_until_ = now + limits::drain_close_time;
     view_.cut = inputs.at_app;
     view_.overdue = true;
     return Step::cut_at_app;
   }
-  if (!leaving()) return now >= gone_until_ ? go(DrainState::drained, Step::show) : Step::none;
+  if (!leaving()) return now >= abort_wait_until_ ? enter_state(DrainState::drained, Step::show) : Step::none;
   return begin_to_depart(now);
 }
 
@@ -111,20 +113,20 @@ Drain::Step Drain::finish(Instant now, const Inputs& inputs) {
 // limits::drain_close_time to finish.
 Drain::Step Drain::begin_to_depart(Instant now) {
   if (!is_hurried_) deadline_ = std::max<Instant>(deadline_, now + limits::drain_close_time);
-  gone_until_ = never;
-  return go(DrainState::departing, Step::depart);
+  abort_wait_until_ = never;
+  return enter_state(DrainState::departing, Step::depart);
 }
 
-Drain::Step Drain::depart(Instant now, const Inputs& inputs) {
+Drain::Step Drain::poll_departing(Instant now, const Inputs& inputs) {
   if ((inputs.at_app == 0 || inputs.workers_empty) && !std::exchange(view_.app_is_free, true))
     return Step::say_goodbye;
   if (inputs.workers_empty) return inputs.goodbye_said ? Step::exit : Step::none;
   if (now < deadline_) return Step::none;
-  if (gone_until_ == never) {
-    gone_until_ = now + limits::drain_close_time;
+  if (abort_wait_until_ == never) {
+    abort_wait_until_ = now + limits::drain_close_time;
     return Step::cut_all;
   }
-  return now >= gone_until_ ? Step::exit : Step::none;
+  return now >= abort_wait_until_ ? Step::exit : Step::none;
 }
 
 }  // namespace ringside::control

@@ -68,38 +68,40 @@ class Drain {
 
   // Starts a drain. If one is already in progress, only sets a new deadline.
   void start(Now, Millis timeout);
-  // Drains and then exits. `anew` makes a running drain announce again, e.g. to gossip the status `faulty`.
-  void leave(Now, Millis timeout, bool anew);
+  // Drains and then exits. `announce_again` makes a running drain announce again, e.g. to gossip the status
+  // `faulty`.
+  void leave(Now, Millis timeout, bool announce_again);
   void cancel();    // ends the drain; call only while active() and not leaving()
   void hurry(Now);  // moves the deadline to now
 
   // Returns the step to take now. Call poll() until it returns `none`, and then regularly while active().
   [[nodiscard]] Step poll(Instant now, const Inputs&);
 
+  // The drain's state, as published to the workers and the API.
   [[nodiscard]] const api::DrainView& view() const { return view_; }
   [[nodiscard]] bool active() const { return view_.state != api::DrainState::none; }
   [[nodiscard]] bool leaving() const { return view_.leaving; }
 
  private:
-  Step go(api::DrainState state, Step step) {
+  Step enter_state(api::DrainState state, Step step) {
     view_.state = state;
     return step;
   }
-  void prepare(Now);
-  [[nodiscard]] Step announce(Instant now);
+  void begin_preparing(Now);
+  [[nodiscard]] Step begin_announcing(Instant now);
   void set_deadline(Now, Millis timeout);
-  [[nodiscard]] Step finish(Instant now, const Inputs&);
+  [[nodiscard]] Step poll_finishing(Instant now, const Inputs&);
   [[nodiscard]] Step begin_to_depart(Instant now);
-  [[nodiscard]] Step depart(Instant now, const Inputs&);
+  [[nodiscard]] Step poll_departing(Instant now, const Inputs&);
 
   Options options_;
   api::DrainView view_;
   bool is_hurried_ = false;
-  bool app_asked_ = false;                     // Step::tell_app was returned, or is not needed
+  bool is_app_told_ = false;                   // Step::tell_app was returned, or is not needed
   Instant prepare_until_{};                    // latest end of the state `preparing`
   Instant notice_until_{}, announce_until_{};  // earliest and latest end of the announcement
   Instant halfway_{}, deadline_{};
-  Instant gone_until_ = never;  // when the wait for aborted requests ends
+  Instant abort_wait_until_ = never;  // when the wait for aborted requests ends
 };
 
 }  // namespace ringside::control

@@ -54,7 +54,7 @@ bool stands_in_for(const api::View& view, std::string_view asker) {
 // up pinned to two members if one of them was wrongly declared dead. That member has missed changes and
 // should lose, and it will have come back with a newer incarnation. This is only a heuristic, because after a
 // partition both members have new incarnations.
-void rank_claims(std::vector<ownership::HeldBy>& claims, const api::View& view) {
+void sort_claims_by_priority(std::vector<ownership::HeldBy>& claims, const api::View& view) {
   const auto incarnation = [&view](std::string_view name) {
     const api::MemberView* const member = api::find_member(view, name);
     return member == nullptr ? std::numeric_limits<std::int64_t>::max() : member->incarnation;
@@ -75,7 +75,7 @@ void HandoverDriver::complete(api::View& view) {
                                        .self = view.address,
                                        .has_joined = view.has_joined,
                                        .refutations = refutations_};
-  digest_ = cluster.layout.digest();
+  layout_digest_ = cluster.layout.digest();
   const bool has_pins = cluster.has_pins = view.routes && routes::has_pinning_route(*view.routes);
   is_active_ = is_active_ || has_pins || (view.has_turns && view.routes);
   if (!is_active_) return;
@@ -112,10 +112,10 @@ void HandoverDriver::carry_out(const api::View& view) {
 }
 
 void HandoverDriver::send(const ownership::Takeover::Call& call, tchannel::CallRequest request,
-                          net::CallDone then) const {
+                          net::CallDone on_done) const {
   if (!call.via.empty()) request.headers.emplace_back(ownership::relay_header, call.to);
   plane_.peers->call(call.via.empty() ? call.to : call.via, std::move(request),
-                     Clock::now() + limits::holders_ask_time, std::move(then));
+                     Clock::now() + limits::holders_ask_time, std::move(on_done));
 }
 
 void HandoverDriver::carry_out(const api::View& view, ownership::Takeover::AskForReport& ask) {
@@ -156,9 +156,9 @@ void HandoverDriver::carry_out(const api::View& view, ownership::Release& releas
 }
 
 void HandoverDriver::carry_out(const api::View& view, ownership::Takeover::Claims& claims) {
-  rank_claims(claims.all, view);
+  sort_claims_by_priority(claims.all, view);
   for (auto& loser : plane_.workers_.key_service().take_claims(claims.all, claims.asked))
-    tell_loser(view, std::move(loser));
+    tell_member_to_unpin(view, std::move(loser));
 }
 
 void HandoverDriver::carry_out(const api::View&, ownership::Takeover::Overdue& member) {
@@ -172,7 +172,7 @@ void HandoverDriver::carry_out(const api::View&, ownership::Takeover::Overdue& m
 
 // Tells `loser` to unpin keys that are also pinned to another member. If the call fails, a new round of
 // queries is scheduled.
-void HandoverDriver::tell_loser(const api::View& view, ownership::HeldBy loser) {
+void HandoverDriver::tell_member_to_unpin(const api::View& view, ownership::HeldBy loser) {
   if (loser.member.empty()) return plane_.workers_.give_up_keys(loser.keys);
   const api::MemberView* const member = api::find_member(view, loser.member);
   if (member == nullptr) return;
@@ -191,7 +191,7 @@ void HandoverDriver::tell_loser(const api::View& view, ownership::HeldBy loser) 
 // --- as the former owner
 
 bool HandoverDriver::hand_over_learned(const std::string& key, const std::string& holder, bool is_awaited) {
-  on_release();  // flush earlier releases first; see report()
+  on_release();  // flush earlier releases first; see send_held_keys_report()
   const auto hand_over = [&key](keys::Table& table) {
     if (!table.is_in_use(key)) return false;
     table.hand_over(*table.find(key), Clock::now());
@@ -204,7 +204,7 @@ bool HandoverDriver::hand_over_learned(const std::string& key, const std::string
   return true;
 }
 
-void HandoverDriver::receive_loss(const net::IncomingCall& call) const {
+void HandoverDriver::receive_unpin_request(const net::IncomingCall& call) const {
   const auto lost = ownership::read_held_answer(call.request.arg3);
   if (!lost) return reject(call.responder, "ringside.bad-request", "no keys");
   // Unpins the keys only if the sender has the same ring, because otherwise the sender may not be their
@@ -267,23 +267,23 @@ bool HandoverDriver::try_answer(const std::string& asker, const Question& questi
     const ownership::ReleaseAnswer answer = releases_.answer_to(asker);
     if (answer.releases.empty() && answer.has_more && !is_due) return false;
     responder.answer(0, ownership::to_text(answer));
-  } else if (question.report->ring == digest_ && !stands_in_for(*plane_.view, asker)) {
-    report(question);
+  } else if (question.report->ring == layout_digest_ && !stands_in_for(*plane_.view, asker)) {
+    send_held_keys_report(question);
   } else {
     if (!is_due) return false;
     // Responding with a digest that differs from the caller's makes the caller ask again.
     responder.answer(0, ownership::to_text(ownership::HeldAnswer{
-                            question.report->ring == digest_ ? ~digest_ : digest_, {}}));
+                            question.report->ring == layout_digest_ ? ~layout_digest_ : layout_digest_, {}}));
   }
   return true;
 }
 
 // Waits until all workers have the current view before it reports, because from then on none of them starts a
 // turn for the caller's keys.
-void HandoverDriver::report(const Question& question) {
+void HandoverDriver::send_held_keys_report(const Question& question) {
   plane_.workers_.after_view(plane_.unless_stopped([this, question, view = plane_.view] {
     const auto& [call, asked] = question;
-    if (plane_.view->ring != view->ring || asked->ring != digest_) return receive(call);
+    if (plane_.view->ring != view->ring || asked->ring != layout_digest_) return receive(call);
     // Prefers the address that this node's ring has for the caller's name, as the caller may have moved
     // since.
     const auto id = view->ring->find_name(tchannel::find(call.request.headers, ownership::member_header));

@@ -8,7 +8,8 @@
 //
 // A turn is the period in which a request has access to its key, normally exclusive. A pinned key stays on
 // one member while it is in use, even if the ring changes. A learned key is an id that the app generated and
-// ringside found in a response; it is pinned to the member that responded.
+// ringside found in a response; it is pinned to the member that responded. A view is the snapshot of the
+// members and the ring that the workers read.
 #pragma once
 
 #include <map>
@@ -37,7 +38,7 @@ class HandoverDriver {
   void on_release();                       // callback for KeyService::on_release()
   void receive(const net::IncomingCall&);  // handles a query for a report or for releases
   // Handles an owner's call that tells this node to unpin keys that are also pinned to another member.
-  void receive_loss(const net::IncomingCall&) const;
+  void receive_unpin_request(const net::IncomingCall&) const;
 
   // These two hand a learned key over from its owner to the member that it is pinned to (`owner` and `holder`
   // are addresses). The owner calls hand_over_learned(), which returns true if the key is still in use, in
@@ -57,7 +58,7 @@ class HandoverDriver {
   // --- as the new owner
   // Runs `event`, which updates takeover_, and then carries out the resulting actions.
   void step(const std::function<void(Instant now)>& event);
-  void send(const ownership::Takeover::Call&, tchannel::CallRequest, net::CallDone then) const;
+  void send(const ownership::Takeover::Call&, tchannel::CallRequest, net::CallDone on_done) const;
   void carry_out(const api::View&);
   void carry_out(const api::View&, ownership::Takeover::AskForReport&);
   void carry_out(const api::View&, ownership::Takeover::AskForReleases&);
@@ -66,18 +67,20 @@ class HandoverDriver {
   void carry_out(const api::View&, ownership::Takeover::Claims&);
   static void carry_out(const api::View&, ownership::Takeover::Overdue&);
   // Tells a member to unpin keys that are also pinned to another member.
-  void tell_loser(const api::View&, ownership::HeldBy);
+  void tell_member_to_unpin(const api::View&, ownership::HeldBy);
 
   // --- as the former owner
+  // Forwards a query to the member at `to`, on behalf of the caller.
   void relay(const net::IncomingCall&, const std::string& to) const;
   void answer_questions(bool is_due);
+  // Returns false if the query has to keep waiting. `is_due` forces a response.
   bool try_answer(const std::string& asker, const Question&, bool is_due);
-  void report(const Question&);
+  void send_held_keys_report(const Question&);
 
   ControlPlane& plane_;
   net::Timers& timers_;
-  bool is_active_ = false;    // keys have turns or pins; otherwise this node only responds to queries
-  std::uint32_t digest_ = 0;  // digest of the current layout
+  bool is_active_ = false;           // keys have turns or pins; otherwise this node only responds to queries
+  std::uint32_t layout_digest_ = 0;  // digest of the current layout
   std::uint64_t refutations_ = 0;
   ownership::Takeover takeover_;
   ownership::Releases releases_;

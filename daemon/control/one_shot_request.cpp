@@ -13,8 +13,8 @@ namespace ringside::control {
 namespace {
 
 // Appends up to `wanted` bytes of the body to `start`. Returns false if more input is needed.
-bool read_start(const http::Framing& framing, std::string_view bytes, std::size_t wanted,
-                std::string& start) {
+bool read_body_start(const http::Framing& framing, std::string_view bytes, std::size_t wanted,
+                     std::string& start) {
   http1::BodyReader reader(framing);
   while (!reader.finished() && start.size() < wanted) {
     const auto step = reader.next(bytes);
@@ -35,22 +35,24 @@ OneShotRequest::OneShotRequest(boost::asio::io_context& io, net::Timers& timers,
       on_done_(std::move(on_done)),
       timer_(timers,
              [this] {
-               end("no response within " + print_duration(std::chrono::floor<Millis>(question_.timeout)));
+               end_with_error("no response within " +
+                              print_duration(std::chrono::floor<Millis>(question_.timeout)));
              }),
-      half_close_(timers, [this] {
+      half_close_timer_(timers, [this] {
         if (stream_) stream_->end_output();
       }) {
   timer_.after(question_.timeout);
-  if (question_.half_close_after > Duration::zero()) half_close_.after(question_.half_close_after);
+  if (question_.half_close_after > Duration::zero()) half_close_timer_.after(question_.half_close_after);
   connector_.emplace(io, timers, question_.at, question_.connect_timeout,
                      [this](Result<net::Socket> socket) { on_connected(std::move(socket)); });
 }
 
 void OneShotRequest::on_connected(Result<net::Socket> socket) {
   if (!socket)
-    return finish({.error = socket.error().message(), .nobody_listens = net::nobody_listens(socket.error())});
+    return finish_with(
+        {.error = socket.error().message(), .nobody_listens = net::nobody_listens(socket.error())});
   connected_ = true;
-  if (question_.bytes.empty()) return finish({});
+  if (question_.bytes.empty()) return finish_with({});
   stream_.emplace(std::move(*socket), *this, limits::head_bytes, std::move(question_.tls));
   stream_->out() = std::move(question_.bytes);
   stream_->flush();
@@ -58,31 +60,31 @@ void OneShotRequest::on_connected(Result<net::Socket> socket) {
 }
 
 void OneShotRequest::on_bytes() {
-  if (auto answer = question_.read(stream_->buffered(), false)) finish(std::move(*answer));
+  if (auto answer = question_.read(stream_->buffered(), false)) finish_with(std::move(*answer));
 }
 
 void OneShotRequest::on_eof() {
-  end("the connection was closed without a response", true);
+  end_with_error("the connection was closed without a response", true);
 }
 
 void OneShotRequest::on_broken(boost::system::error_code error) {
   if (error == security::TlsErrc::closed)  // only the stream sees this, so the TLS session has no error text
-    return end("the server closed the connection during the TLS handshake", false);
+    return end_with_error("the server closed the connection during the TLS handshake", false);
   const bool refused = error.category() == security::tls_category();
-  end(refused && stream_->tls() != nullptr ? stream_->tls()->why() : error.message(), !refused);
+  end_with_error(refused && stream_->tls() != nullptr ? stream_->tls()->why() : error.message(), !refused);
 }
 
 // Fails with `why`, unless the reader accepts the bytes received so far as a response.
-void OneShotRequest::end(std::string why, bool hung_up) {
+void OneShotRequest::end_with_error(std::string why, bool hung_up) {
   if (stream_)
-    if (auto answer = question_.read(stream_->buffered(), true)) return finish(std::move(*answer));
+    if (auto answer = question_.read(stream_->buffered(), true)) return finish_with(std::move(*answer));
   const bool silent = !stream_ || stream_->buffered().empty();
-  finish({.error = std::move(why), .hung_up = hung_up && silent});
+  finish_with({.error = std::move(why), .hung_up = hung_up && silent});
 }
 
-void OneShotRequest::finish(Answer answer) {
+void OneShotRequest::finish_with(Answer answer) {
   timer_.cancel();
-  half_close_.cancel();
+  half_close_timer_.cancel();
   if (connected_) answer.at = question_.at[connector_->accepted_by()];
   stream_.reset();
   if (const auto done = std::exchange(on_done_, nullptr)) done(std::move(answer));
@@ -111,8 +113,9 @@ std::string internal_header_lines(std::string_view origin) {
   return lines;
 }
 
-OneShotRequest::Reader http_answer(std::size_t body_bytes, bool always) {
-  return [body_bytes, always](std::string_view bytes, bool over) -> std::optional<OneShotRequest::Answer> {
+OneShotRequest::Reader http_answer(std::size_t body_bytes, bool always_read_body) {
+  return [body_bytes, always_read_body](std::string_view bytes,
+                                        bool is_input_over) -> std::optional<OneShotRequest::Answer> {
     http1::ResponseParser parser;
     for (;;) {
       const auto step = parser.next(bytes, false);
@@ -126,8 +129,9 @@ OneShotRequest::Reader http_answer(std::size_t body_bytes, bool always) {
       if (status < 200 && status != 101) continue;
       OneShotRequest::Answer answer{.status = status};
       answer.retry_after = http::find(head.head->fields, http::Name::retry_after).value_or("");
-      const bool wanted = always || status < 200 || status >= 400;
-      if (wanted && !read_start(framing, bytes, body_bytes, answer.start) && !over) return std::nullopt;
+      const bool wanted = always_read_body || status < 200 || status >= 400;
+      if (wanted && !read_body_start(framing, bytes, body_bytes, answer.start) && !is_input_over)
+        return std::nullopt;
       return answer;
     }
   };

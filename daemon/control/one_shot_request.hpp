@@ -26,9 +26,9 @@ class OneShotRequest final : public net::StreamEvents {
     Address at{};               // the item of Question::at that accepted the connection; empty: none
     std::string retry_after{};  // value of the Retry-After header
   };
-  // Parses the response from all `bytes` received so far, or returns nullopt to wait for more. `over` means
-  // that no more bytes will arrive.
-  using Reader = std::function<std::optional<Answer>(std::string_view bytes, bool over)>;
+  // Parses the response from all `bytes` received so far, or returns nullopt to wait for more.
+  // `is_input_over` means that no more bytes will arrive.
+  using Reader = std::function<std::optional<Answer>(std::string_view bytes, bool is_input_over)>;
   struct Question {
     std::vector<Address> at{};  // IP addresses and unix sockets, tried in this order
     std::string bytes{};        // the request to send; empty: only connect
@@ -38,11 +38,12 @@ class OneShotRequest final : public net::StreamEvents {
     Duration half_close_after{};  // shuts down sending if there is no response after this time; zero: never
     security::TlsSessionPtr tls = nullptr;
   };
-  // Called once, never from the constructor. The OneShotRequest must live until the call returns. Destroying the
-  // OneShotRequest before the call cancels the request without a callback.
+  // Called once, never from the constructor. The OneShotRequest must live until the call returns. Destroying
+  // the OneShotRequest before the call cancels the request without a callback.
   using OnDone = std::function<void(Answer)>;
   OneShotRequest(boost::asio::io_context&, net::Timers&, Question, OnDone);
 
+  // Events of the connection to the server (net::StreamEvents).
   void on_bytes() override;
   void on_eof() override;
   void on_drained() override {}
@@ -50,12 +51,12 @@ class OneShotRequest final : public net::StreamEvents {
 
  private:
   void on_connected(Result<net::Socket>);
-  void end(std::string why, bool hung_up = false);
-  void finish(Answer);
+  void end_with_error(std::string why, bool hung_up = false);
+  void finish_with(Answer);
 
   Question question_;
   OnDone on_done_;
-  net::Timer timer_, half_close_;
+  net::Timer timer_, half_close_timer_;
   std::optional<net::Connector> connector_;
   bool connected_ = false;
   std::optional<net::Stream> stream_;
@@ -72,8 +73,8 @@ class OneShotRequest final : public net::StreamEvents {
 // Header lines for a request to this node's app, except for Host (see http::make_internal).
 [[nodiscard]] std::string internal_header_lines(std::string_view origin);
 
-// Reads an HTTP/1 response: its status and the first `body_bytes` of its body. Unless `always` is set, the
-// body is read only if the status is outside 200 to 399.
-[[nodiscard]] OneShotRequest::Reader http_answer(std::size_t body_bytes = 0, bool always = false);
+// Reads an HTTP/1 response: its status and the first `body_bytes` of its body. Unless `always_read_body` is
+// set, the body is read only if the status is outside 200 to 399.
+[[nodiscard]] OneShotRequest::Reader http_answer(std::size_t body_bytes = 0, bool always_read_body = false);
 
 }  // namespace ringside::control

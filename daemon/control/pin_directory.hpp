@@ -23,7 +23,9 @@ class ControlPlane;
 class PinDirectory {
  public:
   PinDirectory(ControlPlane& plane, net::Timers& timers)
-      : plane_(plane), send_(timers, [this] { send(); }), tick_(timers, [this] { tick(); }) {}
+      : plane_(plane),
+        send_timer_(timers, [this] { send_waiting_announcements(); }),
+        tick_timer_(timers, [this] { tick(); }) {}
 
   void start() { tick(); }
   void stop();
@@ -40,18 +42,19 @@ class PinDirectory {
     Instant until;
     bool is_awaited = false;  // the owner's last response was Announced::in_use
   };
-  void send();
-  void send_to(const std::string& owner, std::vector<Announcement>);
-  [[nodiscard]] ownership::Announced record(const std::string& key, std::string_view sender, bool is_awaited,
-                                            bool& is_open_here) const;
+  void send_waiting_announcements();
+  void send_announcements_to(const std::string& owner, std::vector<Announcement>);
+  [[nodiscard]] ownership::Announced record_pin(const std::string& key, std::string_view sender,
+                                                bool is_awaited, bool& is_open_here) const;
   void tick();
   // Asks `member` whether these keys are still pinned to it.
-  void check(const std::string& member, std::vector<std::string> keys) const;
+  void verify_pins(const std::string& member, std::vector<std::string> keys) const;
 
   ControlPlane& plane_;
   std::vector<Announcement> waiting_;  // bounded, because each is for a key that is pinned to this node
-  std::set<std::string> called_;  // owners with a call in flight; further keys are batched into the next call
-  net::Timer send_, tick_;
+  std::set<std::string>
+      owners_being_called_;  // owners with a call in flight; further keys are batched into the next call
+  net::Timer send_timer_, tick_timer_;
 };
 
 }  // namespace ringside::control

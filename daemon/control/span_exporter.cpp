@@ -52,9 +52,9 @@ std::unique_ptr<SpanExporter> SpanExporter::start(
 
 SpanExporter::SpanExporter(trace::Settings settings, security::TlsPtr tls, obs::ControlMetrics& metrics)
     : settings_(std::move(settings)), tls_(std::move(tls)), metrics_(metrics) {
-  obs::log(obs::Level::info, "tracing", {{"receiver", receiver()}, {"protocol", "http/protobuf"}});
+  obs::log(obs::Level::info, "tracing", {{"receiver", receiver_url()}, {"protocol", "http/protobuf"}});
   host_.follow(settings_.address);
-  tick_.after(limits::span_export_period);
+  tick_timer_.after(limits::span_export_period);
   thread_.start();
 }
 
@@ -63,7 +63,7 @@ SpanExporter::~SpanExporter() {
   is_stopping_ = true;
   retry_at_ = {};
   thread_.context().restart();
-  send(false);
+  export_next_batch(false);
   const Instant deadline = Clock::now() + limits::last_spans_time;
   while (export_ && Clock::now() < deadline) thread_.context().run_one_until(deadline);
 
@@ -75,18 +75,18 @@ SpanExporter::~SpanExporter() {
 }
 
 void SpanExporter::on_tick() {
-  tick_.after(limits::span_export_period);
+  tick_timer_.after(limits::span_export_period);
   const std::uint64_t dropped = queue_.take_dropped();
   metrics_.spans_dropped.add(dropped);
-  if (dropped > 0 && pause_ == Duration::zero() && losses_.due(Clock::now()))
+  if (dropped > 0 && backoff_ == Duration::zero() && loss_log_throttle_.due(Clock::now()))
     obs::log(obs::Level::warn, "spans_dropped",
              {{"spans", dropped},
               {"cause", "spans are produced faster than the receiver accepts them"},
               {"remedy", "sample fewer requests (OTEL_TRACES_SAMPLER), or use a collector on this host"}});
-  send(false);
+  export_next_batch(false);
 }
 
-void SpanExporter::send(bool only_full) {
+void SpanExporter::export_next_batch(bool only_full) {
   if (export_ || Clock::now() < retry_at_) return;
   if (batch_.count == 0) batch_ = queue_.take(only_full);
   if (batch_.count == 0) return;
@@ -105,7 +105,7 @@ void SpanExporter::send(bool only_full) {
 }
 
 void SpanExporter::on_answer(const OneShotRequest::Answer& answer) {
-  finished_ = std::move(export_);
+  finished_export_ = std::move(export_);
   if (answer.at == Address{}) host_.refresh_soon();
   if (answer.status / 100 != 2) {
     if (!is_retryable_export(answer.status)) metrics_.spans_refused.add(std::exchange(batch_, {}).count);
@@ -113,28 +113,28 @@ void SpanExporter::on_answer(const OneShotRequest::Answer& answer) {
                       answer.status == 0 ? answer.error : "answered " + std::to_string(answer.status),
                       parse_retry_after(answer.retry_after, net::wall_now()));
   }
-  const auto rejections = trace::rejections_in(answer.start);
+  const auto rejections = trace::parse_rejections(answer.start);
   const std::uint64_t count = std::exchange(batch_, {}).count, refused = std::min(count, rejections.spans);
   metrics_.spans_sent.add(count - refused);
   metrics_.spans_refused.add(refused);
-  if (refused > 0 && losses_.due(Clock::now()))
+  if (refused > 0 && loss_log_throttle_.due(Clock::now()))
     obs::log(obs::Level::warn, "spans_refused", {{"spans", refused}, {"cause", rejections.message}});
-  if (std::exchange(pause_, {}) != Duration::zero())
-    obs::log(obs::Level::info, "traces_back", {{"receiver", receiver()}});
-  send(!is_stopping_);
+  if (std::exchange(backoff_, {}) != Duration::zero())
+    obs::log(obs::Level::info, "traces_back", {{"receiver", receiver_url()}});
+  export_next_batch(!is_stopping_);
 }
 
 // Schedules the next export with exponential backoff. Only the first of consecutive failures is logged as a
 // warning.
 void SpanExporter::on_failure(int status, const std::string& cause, Millis retry_after) {
-  obs::log(pause_ == Duration::zero() ? obs::Level::warn : obs::Level::debug, "traces_failed",
-           {{"receiver", receiver()}, {"cause", cause}, {"remedy", remedy_for_export(status, cause)}});
-  pause_ = std::clamp<Duration>(2 * pause_, limits::span_export_period, limits::span_export_pause_max);
+  obs::log(backoff_ == Duration::zero() ? obs::Level::warn : obs::Level::debug, "traces_failed",
+           {{"receiver", receiver_url()}, {"cause", cause}, {"remedy", remedy_for_export(status, cause)}});
+  backoff_ = std::clamp<Duration>(2 * backoff_, limits::span_export_period, limits::span_export_pause_max);
   Rng rng(std::random_device{}());
-  retry_at_ = Clock::now() + with_jitter(std::max(std::chrono::ceil<Millis>(pause_), retry_after), rng);
+  retry_at_ = Clock::now() + with_jitter(std::max(std::chrono::ceil<Millis>(backoff_), retry_after), rng);
 }
 
-std::string SpanExporter::receiver() const {
+std::string SpanExporter::receiver_url() const {
   return (tls_ ? "https://" : "http://") + settings_.authority +
          settings_.path.substr(0, settings_.path.find('?'));
 }

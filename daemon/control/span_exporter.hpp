@@ -28,11 +28,11 @@ class SpanExporter {
  private:
   SpanExporter(trace::Settings, security::TlsPtr, obs::ControlMetrics&);
   void on_tick();
-  void send(bool only_full);
+  void export_next_batch(bool only_full);
   void on_answer(const OneShotRequest::Answer&);
   void on_failure(int status, const std::string& cause,
-                  Millis retry_after = {});    // status 0: there was no response
-  [[nodiscard]] std::string receiver() const;  // the URL without its query, which may be a secret
+                  Millis retry_after = {});        // status 0: there was no response
+  [[nodiscard]] std::string receiver_url() const;  // the URL without its query, which may be a secret
 
   const trace::Settings settings_;
   const security::TlsPtr tls_;  // null: the URL is not https
@@ -40,14 +40,14 @@ class SpanExporter {
   trace::SpanQueue queue_{settings_.sampler};
   net::IoThread thread_{"traces"};
   net::Timers timers_{thread_.context()};
-  net::HostWatch host_{thread_.context(), timers_, [this] { send(false); }};
-  net::Timer tick_{timers_, [this] { on_tick(); }};
+  net::HostWatch host_{thread_.context(), timers_, [this] { export_next_batch(false); }};
+  net::Timer tick_timer_{timers_, [this] { on_tick(); }};
   trace::SpanQueue::Batch batch_;  // in flight, or waiting for a retry
   std::unique_ptr<OneShotRequest> export_,
-      finished_;      // `finished_` keeps an export alive during its callback
-  Duration pause_{};  // current backoff; 0: the last export was accepted
+      finished_export_;  // `finished_export_` keeps an export alive during its callback
+  Duration backoff_{};   // current backoff; 0: the last export was accepted
   Instant retry_at_{};
-  obs::LogThrottle losses_;
+  obs::LogThrottle loss_log_throttle_;
   bool is_stopping_ = false;
 };
 

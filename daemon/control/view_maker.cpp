@@ -26,7 +26,7 @@ namespace {
 using ringpop::Status;
 
 constexpr std::string_view internal_prefix = "__";
-constexpr std::int64_t members_named = 3;  // most members that one warning lists
+constexpr std::int64_t max_members_in_warning = 3;  // most members that one warning lists
 
 api::MemberApp app_of(const swim::MemberRow& row) {
   if (reachable(row.status)) return api::MemberApp::up;
@@ -36,7 +36,7 @@ api::MemberApp app_of(const swim::MemberRow& row) {
   return row.app == swim::App::down ? api::MemberApp::down : api::MemberApp::none;
 }
 
-api::MemberView shown(const swim::MemberRow& row, const std::string& self, const PeerKinds& kinds) {
+api::MemberView member_view_of(const swim::MemberRow& row, const std::string& self, const PeerKinds& kinds) {
   api::MemberView view{row.name, row.address, row.status, row.incarnation, {}, row.address == self};
   view.app = app_of(row);
   view.silent = row.silent;
@@ -106,7 +106,7 @@ constexpr const char* cannot_call_text =
 
 }  // namespace
 
-PhaseOutput judge_phase(const PhaseInput& input) {
+PhaseOutput decide_phase(const PhaseInput& input) {
   if (input.leaving)
     return {api::Phase::draining, "this node is leaving the cluster; send requests to another one"};
   if (input.draining)
@@ -163,23 +163,23 @@ void ViewMaker::set_settings(const config::Config& in_force) {
   base.routes = std::make_shared<const routes::Rules>(in_force.routes);
 }
 
-std::shared_ptr<api::View> ViewMaker::make(const swim::Node& node, const ViewInputs& circumstances) {
+std::shared_ptr<api::View> ViewMaker::make(const swim::Node& node, const ViewInputs& inputs) {
   const auto rows = node.members();
   auto view = std::make_shared<api::View>(base);
   view->address = node.self();
-  view->app = circumstances.app.app();
-  view->app_settings = circumstances.app.settings();
-  view->app_addresses = circumstances.app.addresses();
-  view->adapter = circumstances.adapter;
-  view->drain = circumstances.drain;
-  view->cluster_app = circumstances.cluster_app;
+  view->app = inputs.app.app();
+  view->app_settings = inputs.app.settings();
+  view->app_addresses = inputs.app.addresses();
+  view->adapter = inputs.adapter;
+  view->drain = inputs.drain;
+  view->cluster_app = inputs.cluster_app;
   view->membership_checksum = node.checksum();
   view->local_health = node.health();
   std::size_t known = 0;
   view->members.reserve(rows.size());
   for (const auto& row : rows) {
-    view->members.push_back(shown(row, node.self(), circumstances.kinds));
-    const api::Measured measured{node.rtt(row.address), node.damp_score(circumstances.now, row.address)};
+    view->members.push_back(member_view_of(row, node.self(), inputs.kinds));
+    const api::Measured measured{node.rtt(row.address), node.damp_score(inputs.now, row.address)};
     if (measured.rtt || measured.damp_score != 0)
       view->measured.emplace_hint(view->measured.end(), row.address, measured);
     if (reachable(row.status) || row.status == Status::leave) ++known;
@@ -189,30 +189,32 @@ std::shared_ptr<api::View> ViewMaker::make(const swim::Node& node, const ViewInp
   if (std::exchange(ring_stale_, false)) build_ring(node, rows);
   view->ring = ring_;
   view->points = base.points;
-  view->store_differs = circumstances.mismatched_setting == swim::SharedSetting::store;
+  view->store_differs = inputs.mismatched_setting == swim::SharedSetting::store;
   view->ownership = ownership_;
   // A higher incarnation means that this node has refuted a report that it is suspect or dead.
   if (std::exchange(incarnation_, node.incarnation()) != node.incarnation())
     cache_valid_since_ = ++latest_since_;
   // While no app supports an actor's type, the actor's row is handled by its key's owner. A change of actor
   // types can therefore move the row even though ownership has not changed.
-  if (last_ && actor_type_lists(*last_) != actor_type_lists(*view)) cache_valid_since_ = ++latest_since_;
+  if (previous_view_ && actor_type_lists(*previous_view_) != actor_type_lists(*view))
+    cache_valid_since_ = ++latest_since_;
   view->cache_valid_since = cache_valid_since_;
-  set_phase(node, circumstances, known, *view);
+  set_phase(node, inputs, known, *view);
   warn_of_ringpop_node(*view);
-  warn_of_shares(*view);
-  warn_of_settings(rows, circumstances, *view);
-  warn_of_self(node, circumstances, *view);
-  warn_of_lease_verdict(circumstances.silence, *view);
+  warn_of_ringpop_weights(*view);
+  warn_of_settings(rows, inputs, *view);
+  warn_of_self(node, inputs, *view);
+  warn_of_lease_verdict(inputs.lease_verdict, *view);
   set_gauges(rows, *ring_, metrics_);
-  if (last_) {  // the first view keeps the index and the empty event log of `base`
-    view->index = last_->index + (api::looks_the_same(*last_, *view) ? 0 : 1);
-    auto news = api::events_between(*last_, *view, net::wall_now());
-    metrics_.events.add(news.size());
-    view->events = news.empty() ? last_->events : last_->events->with(std::move(news));
+  if (previous_view_) {  // the first view keeps the index and the empty event log of `base`
+    view->index = previous_view_->index + (api::views_look_the_same(*previous_view_, *view) ? 0 : 1);
+    auto new_events = api::events_between(*previous_view_, *view, net::wall_now());
+    metrics_.events.add(new_events.size());
+    view->events =
+        new_events.empty() ? previous_view_->events : previous_view_->events->with(std::move(new_events));
   }
-  view->history = api::RingHistory::next(last_ ? *last_ : base, *view, net::wall_now());
-  last_ = view;
+  view->history = api::RingHistory::next(previous_view_ ? *previous_view_ : base, *view, net::wall_now());
+  previous_view_ = view;
   return view;
 }
 
@@ -227,11 +229,11 @@ std::vector<api::SessionSuffix> ViewMaker::session_suffixes(const std::vector<ap
     const api::MemberView*& host = hosts[member.name];
     if (host == nullptr || reachable(member.status)) host = &member;
   }
-  std::map<std::string, std::vector<std::string>> made;
+  std::map<std::string, std::vector<std::string>> suffixes_by_host;
   std::vector<api::SessionSuffix> all;
   for (const auto& [name, member] : hosts) {
     const std::string host = member->name + (member->app_life.empty() ? "" : " since " + member->app_life);
-    auto& suffixes = made[host];
+    auto& suffixes = suffixes_by_host[host];
     if (const auto known = suffixes_.find(host); known != suffixes_.end())
       suffixes = std::move(known->second);
     if (suffixes.empty())
@@ -240,7 +242,8 @@ std::vector<api::SessionSuffix> ViewMaker::session_suffixes(const std::vector<ap
     for (const auto& suffix : suffixes) all.push_back({suffix, member->name, &suffix == &suffixes.front()});
   }
   std::ranges::sort(all, {}, &api::SessionSuffix::suffix);
-  suffixes_ = std::move(made);  // drops the cached suffixes of members that are gone or have a new app_life
+  suffixes_ = std::move(
+      suffixes_by_host);  // drops the cached suffixes of members that are gone or have a new app_life
   return all;
 }
 
@@ -274,36 +277,39 @@ void ViewMaker::build_ring(const swim::Node& node, const std::vector<swim::Membe
 // ringpop-node supports neither names nor labels: it hashes addresses, and strips labels from the gossip that
 // it relays. If this node uses names or labels, the two would silently disagree on owners.
 void ViewMaker::warn_of_ringpop_node(api::View& view) const {
-  const bool fits = config_.ring.identity == config::Identity::address && config_.node.labels.empty();
-  std::string strangers;
+  const bool is_ringpop_compatible =
+      config_.ring.identity == config::Identity::address && config_.node.labels.empty();
+  std::string addresses;
   std::int64_t count = 0;
   for (const auto& member : view.members) {
-    if (fits || member.kind != PeerKind::ringpop_node || !reachable(member.status)) continue;
-    if (++count <= members_named) strangers += (strangers.empty() ? "" : ", ") + member.address;
+    if (is_ringpop_compatible || member.kind != PeerKind::ringpop_node || !reachable(member.status)) continue;
+    if (++count <= max_members_in_warning) addresses += (addresses.empty() ? "" : ", ") + member.address;
   }
   metrics_.ringpop_node_misfits.set(count);
   if (count == 0) return;
-  if (count > members_named) strangers += " and " + std::to_string(count - members_named) + " more";
+  if (count > max_members_in_warning)
+    addresses += " and " + std::to_string(count - max_members_in_warning) + " more";
   view.warnings.push_back(
       {"ringpop_node_peer",
-       "ringpop-node at " + strangers +
+       "ringpop-node at " + addresses +
            " hashes addresses and drops labels, but this node uses names or labels: the two disagree on the "
            "owners of keys. Run the whole cluster with ring.identity: address and without node.labels"});
 }
 
 // Warns if weights or ring.points make this node disagree with a Ringpop member on owners. This is checked
 // at run time, because the members may be unknown when those options are configured.
-void ViewMaker::warn_of_shares(api::View& view) const {
+void ViewMaker::warn_of_ringpop_weights(api::View& view) const {
   const api::MemberView* peer = api::ringpop_member(view);
   if (peer == nullptr) return;
-  const auto heavy = std::ranges::find_if(view.members, [](const api::MemberView& member) {
+  const auto weighted = std::ranges::find_if(view.members, [](const api::MemberView& member) {
     return reachable(member.status) && member.weight != 1;
   });
-  if (heavy != view.members.end())
-    add_error(view, {"weight_beside_ringpop", heavy->name + " has weight " + std::to_string(heavy->weight) +
-                                                  ", and the Ringpop node at " + peer->address +
-                                                  " does not support weights: the two disagree on the owners "
-                                                  "of keys. Reset it with: ringside weight 1"});
+  if (weighted != view.members.end())
+    add_error(view,
+              {"weight_beside_ringpop", weighted->name + " has weight " + std::to_string(weighted->weight) +
+                                            ", and the Ringpop node at " + peer->address +
+                                            " does not support weights: the two disagree on the owners "
+                                            "of keys. Reset it with: ringside weight 1"});
   if (view.points != limits::ringpop_points)
     add_error(view, {"points_beside_ringpop",
                      "this node's ring has " + std::to_string(view.points) +
@@ -314,14 +320,13 @@ void ViewMaker::warn_of_shares(api::View& view) const {
 
 // Warns about members that are kept out of the ring by a differing setting. Every member reports them,
 // because an operator may ask any member.
-void ViewMaker::warn_of_settings(const std::vector<swim::MemberRow>& rows, const ViewInputs& circumstances,
+void ViewMaker::warn_of_settings(const std::vector<swim::MemberRow>& rows, const ViewInputs& inputs,
                                  api::View& view) const {
   const auto ring = swim::ring_settings(rows);
   std::map<swim::SharedSetting, const swim::MemberRow*> excluded;  // this node, or else the first member
   for (const auto& row : rows) {
     if (row.address == view.address) {
-      if (circumstances.mismatched_setting && !circumstances.drain.leaving)
-        excluded[*circumstances.mismatched_setting] = &row;
+      if (inputs.mismatched_setting && !inputs.drain.leaving) excluded[*inputs.mismatched_setting] = &row;
     } else if (row.status == Status::leave && row.app != swim::App::ready && !row.silent) {
       const auto store = swim::store_of(row.labels);  // also empty while the member opens its store
       if (const auto setting =
@@ -344,20 +349,21 @@ void ViewMaker::warn_of_settings(const std::vector<swim::MemberRow>& rows, const
 
 // Adds the warning to the view, and logs it only when it first appears.
 void ViewMaker::add_error(api::View& view, api::Warning warning) const {
-  const bool logged = last_ && std::ranges::any_of(last_->warnings, [&](const api::Warning& other) {
-                        return other.code == warning.code;
-                      });
+  const bool logged =
+      previous_view_ && std::ranges::any_of(previous_view_->warnings, [&](const api::Warning& other) {
+        return other.code == warning.code;
+      });
   if (!logged) obs::log(obs::Level::error, warning.code, {{"cause", warning.detail}});
   view.warnings.push_back(std::move(warning));
 }
 
-void ViewMaker::warn_of_self(const swim::Node& node, const ViewInputs& circumstances, api::View& view) const {
+void ViewMaker::warn_of_self(const swim::Node& node, const ViewInputs& inputs, api::View& view) const {
   if (const std::string other = node.yielded_to(); !other.empty()) {
     view.name_conflict = "the live member at " + other + " uses the name '" + view.name +
                          "' too, so this node has left the ring; give one of them a different node.name";
     view.warnings.push_back({"name_conflict", view.name_conflict});
   }
-  std::ranges::copy(circumstances.store_warnings, std::back_inserter(view.warnings));
+  std::ranges::copy(inputs.store_warnings, std::back_inserter(view.warnings));
   const auto* self = api::member_at(view, view.address);
   if (self != nullptr && self->damped)
     view.warnings.push_back({"damped",
@@ -390,19 +396,19 @@ void ViewMaker::warn_of_lease_verdict(const ownership::LeaseArbiter::Verdict& ve
          "that lasts, look for them in the table ringside_members"});
 }
 
-void ViewMaker::set_phase(const swim::Node& node, const ViewInputs& circumstances, std::size_t known,
+void ViewMaker::set_phase(const swim::Node& node, const ViewInputs& inputs, std::size_t known,
                           api::View& view) {
-  PhaseInput input = circumstances.joining;
-  input.draining = circumstances.drain.state != api::DrainState::none;
-  input.leaving = circumstances.drain.leaving;
+  PhaseInput input = inputs.joining;
+  input.draining = inputs.drain.state != api::DrainState::none;
+  input.leaving = inputs.drain.leaving;
   input.was_ready = was_ready_;
-  input.outvoted_by = circumstances.silence.outvoted_by;
+  input.outvoted_by = inputs.lease_verdict.outvoted_by;
   input.round_done = node.first_round_done();
   input.seeds = config_.join.seeds.size();
   input.joined = input.joined || known > 1;
   input.known = known;
   input.min_members = config_.join.min_members;
-  auto [phase, reason] = judge_phase(input);
+  auto [phase, reason] = decide_phase(input);
   view.phase = phase;
   // A node that drains before it was ever ready counts as joined if others own all keys, so that it forwards.
   const auto& owners = view.ring->servers();
@@ -413,7 +419,7 @@ void ViewMaker::set_phase(const swim::Node& node, const ViewInputs& circumstance
   view.phase_reason = std::move(reason);
   // Reports not ready without a lease. Requests would be served, but their commits would wait, and this node
   // may be about to find itself on the losing side of a partition.
-  if (phase == api::Phase::ready && circumstances.silence.awaits_lease)
+  if (phase == api::Phase::ready && inputs.lease_verdict.awaits_lease)
     view.phase_reason =
         "this node is waiting for its lease in the store (state.store); try again in a moment";
   if (phase == api::Phase::ready && node.cannot_call()) view.phase_reason = cannot_call_text;

@@ -1,6 +1,8 @@
 // Builds the View for the workers and the API, including its ring snapshot, from the member list of
 // swim::Node. A new ring is derived from the previous one only when the ring's servers may have changed. Also
 // sets the gauges for members, ring size and readiness. Runs on the control thread.
+//
+// A View is an immutable snapshot of the members, the ring, readiness and warnings.
 #pragma once
 
 #include <cstdint>
@@ -48,7 +50,7 @@ struct PhaseOutput {
 };
 // Decides this node's phase. The node serves nothing while joining, its keys when ready, and only the work it
 // already has while draining. A pure function, so that the user-facing reasons are in one place and tested.
-[[nodiscard]] PhaseOutput judge_phase(const PhaseInput&);
+[[nodiscard]] PhaseOutput decide_phase(const PhaseInput&);
 
 class ViewMaker {
  public:
@@ -77,7 +79,7 @@ class ViewMaker {
     std::span<const api::Warning> store_warnings{};
     std::shared_ptr<const api::AdapterView> adapter{};
     // Whether the leases in the store show that this member is cut off and must stop serving.
-    ownership::LeaseArbiter::Verdict silence{};
+    ownership::LeaseArbiter::Verdict lease_verdict{};
   };
   std::shared_ptr<api::View> make(const swim::Node&, const ViewInputs&);
 
@@ -87,7 +89,7 @@ class ViewMaker {
   void set_phase(const swim::Node&, const ViewInputs&, std::size_t known, api::View&);
   void warn_of_ringpop_node(api::View&) const;
   // Warns if weights or ring.points make this node disagree with a Ringpop member on owners.
-  void warn_of_shares(api::View&) const;
+  void warn_of_ringpop_weights(api::View&) const;
   void warn_of_settings(const std::vector<swim::MemberRow>&, const ViewInputs&, api::View&) const;
   void warn_of_self(const swim::Node&, const ViewInputs&, api::View&) const;
   void warn_of_lease_verdict(const ownership::LeaseArbiter::Verdict&, api::View&) const;
@@ -105,8 +107,8 @@ class ViewMaker {
       std::make_shared<const ring::OwnershipHistory>();  // copied to View::ownership
   std::int64_t cache_valid_since_ = 1;                   // copied to View::cache_valid_since
   std::int64_t latest_since_ = 1;  // the maximum of cache_valid_since_ and all times in ownership_ so far
-  std::int64_t incarnation_ = 0;   // this node's incarnation in last_
-  api::ViewPtr last_;              // the previous view
+  std::int64_t incarnation_ = 0;   // this node's incarnation in previous_view_
+  api::ViewPtr previous_view_;     // the previous view
 };
 
 }  // namespace ringside::control

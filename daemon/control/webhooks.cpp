@@ -20,10 +20,10 @@ namespace ringside::control {
 
 using obs::Level;
 
-WebhookVerdict judge_webhook_answer(int status) noexcept {
+WebhookVerdict classify_webhook_status(int status) noexcept {
   if (status >= 200 && status < 300) return WebhookVerdict::delivered;
-  const bool later = status < 200 || status == 408 || status == 429 || status >= 500;
-  return later ? WebhookVerdict::again : WebhookVerdict::refused;
+  const bool is_retryable = status < 200 || status == 408 || status == 429 || status >= 500;
+  return is_retryable ? WebhookVerdict::again : WebhookVerdict::refused;
 }
 
 struct Webhooks::Hook {
@@ -35,24 +35,25 @@ struct Webhooks::Hook {
   // Sends the next event, if any, unless a POST is in flight or a backoff is running.
   void send_next() {
     if (post || timer.pending()) return;
-    finished.reset();
+    finished_post.reset();
     const WallTime now = net::wall_now();
     const auto next = queue.next(*owner.view_, now);
     if (!next) return;
-    if (next->missed && pause == Duration::zero()) {
+    if (next->missed && backoff == Duration::zero()) {
       owner.metrics_.webhook_resets.add();
       obs::log(Level::warn, "webhook_reset",
-               {{"url", name()},
+               {{"url", url_for_log()},
                 {"meaning", "it missed more events than are buffered, so it gets a full snapshot"}});
     }
     const auto& app = owner.view_->app_settings;
-    if (url.at_app() && app.address.empty()) return try_again("no app is registered");
+    if (url.at_app() && app.address.empty()) return retry_later("no app is registered");
     if (url.at_app() && app.protocol != config::AppProtocol::http1)
-      return try_again("the app does not speak HTTP/1.1; use a full URL that points to a server that does");
+      return retry_later("the app does not speak HTTP/1.1; use a full URL that points to a server that does");
     const auto& at = url.at_app() ? owner.view_->app_addresses : host.addresses();
-    if (at.empty()) return try_again(url.at_app() ? "the app's address is not known yet" : host.trouble());
+    if (at.empty()) return retry_later(url.at_app() ? "the app's address is not known yet" : host.trouble());
     const std::string_view authority = url.at_app() ? http::Origin(app.origin).authority : url.authority;
-    const std::string lines = (url.at_app() ? internal_header_lines(app.origin) : "") + fields(*next, now);
+    const std::string lines =
+        (url.at_app() ? internal_header_lines(app.origin) : "") + event_header_lines(*next, now);
     const security::TlsPtr& tls = owner.secrets_[index].tls;
     post = std::make_unique<OneShotRequest>(
         owner.io_, owner.timers_,
@@ -65,7 +66,7 @@ struct Webhooks::Hook {
         [this](OneShotRequest::Answer answer) { on_answer(std::move(answer)); });
   }
 
-  [[nodiscard]] std::string fields(const api::WebhookQueue::Post& next, WallTime now) const {
+  [[nodiscard]] std::string event_header_lines(const api::WebhookQueue::Post& next, WallTime now) const {
     const std::string event =
         "Ringside-Event: " + std::string(next.type) + "\r\nRingside-Event-Id: " + next.id + "\r\n";
     const std::string& secret = owner.secrets_[index].key;
@@ -75,38 +76,38 @@ struct Webhooks::Hook {
   }
 
   void on_answer(OneShotRequest::Answer answer) {
-    finished =
+    finished_post =
         std::move(post);  // keeps the OneShotRequest alive, because on_answer() runs inside its callback
     if (answer.at == Address{}) host.refresh_soon();
-    const auto verdict = judge_webhook_answer(answer.status);
+    const auto verdict = classify_webhook_status(answer.status);
     std::string cause = answer.status == 0 ? answer.error : "answered " + std::to_string(answer.status);
     if (const auto hint = http::internal_request_hint(answer.status); url.at_app() && !hint.empty())
       cause.append("; ").append(hint);
-    if (verdict == WebhookVerdict::again) return try_again(cause);
+    if (verdict == WebhookVerdict::again) return retry_later(cause);
     const bool refused = verdict == WebhookVerdict::refused;
     (refused ? owner.metrics_.webhook_refused : owner.metrics_.webhook_delivered).add();
     if (refused)
       obs::log(Level::warn, "webhook_refused",
-               {{"url", name()}, {"cause", cause}, {"meaning", "this event will not be retried"}});
-    if (pause != Duration::zero()) obs::log(Level::info, "webhook_back", {{"url", name()}});
-    pause = Duration::zero();
+               {{"url", url_for_log()}, {"cause", cause}, {"meaning", "this event will not be retried"}});
+    if (backoff != Duration::zero()) obs::log(Level::info, "webhook_back", {{"url", url_for_log()}});
+    backoff = Duration::zero();
     queue.done();
     timer.after(Duration::zero());
   }
 
   // Retries with backoff. Only the first failure in a row is logged as a warning.
-  void try_again(const std::string& cause) {
+  void retry_later(const std::string& cause) {
     owner.metrics_.webhook_retried.add();
-    obs::log(pause == Duration::zero() ? Level::warn : Level::debug, "webhook_failed",
-             {{"url", name()},
+    obs::log(backoff == Duration::zero() ? Level::warn : Level::debug, "webhook_failed",
+             {{"url", url_for_log()},
               {"cause", cause},
               {"meaning", "the event will be retried, and later events wait behind it"}});
-    pause = pause == Duration::zero() ? Duration(limits::webhook_pause)
-                                      : std::min<Duration>(2 * pause, limits::webhook_pause_max);
-    timer.after(pause);
+    backoff = backoff == Duration::zero() ? Duration(limits::webhook_pause)
+                                          : std::min<Duration>(2 * backoff, limits::webhook_pause_max);
+    timer.after(backoff);
   }
 
-  [[nodiscard]] std::string name() const {  // the URL without its query, for the log
+  [[nodiscard]] std::string url_for_log() const {  // the URL without its query, for the log
     if (url.at_app()) return config::without_query(url.path);
     return config::without_query((url.address.tls ? "https://" : "http://") + url.authority + url.path);
   }
@@ -117,9 +118,9 @@ struct Webhooks::Hook {
   // Resolves the URL's host; unused if the URL targets the app.
   net::HostWatch host{owner.io_, owner.timers_, [this] { send_next(); }};
   api::WebhookQueue queue;
-  Duration pause{};  // backoff before the next attempt; 0: no retry is pending
+  Duration backoff{};  // backoff before the next attempt; 0: no retry is pending
   net::Timer timer{owner.timers_, [this] { send_next(); }};
-  std::unique_ptr<OneShotRequest> post, finished;
+  std::unique_ptr<OneShotRequest> post, finished_post;
 };
 
 Webhooks::Webhooks(boost::asio::io_context& io, const Secrets& secrets, obs::ControlMetrics& metrics)
@@ -129,13 +130,13 @@ Webhooks::~Webhooks() = default;
 
 Result<Webhooks::Secrets, std::string> Webhooks::read_secrets(const config::Config& config) {
   Secrets all;
-  for (const auto& wanted : config.events.webhooks) {
-    const auto url = config::parse_webhook_url(wanted.url);
+  for (const auto& configured : config.events.webhooks) {
+    const auto url = config::parse_webhook_url(configured.url);
     if (!url) return "events.webhooks: " + url.error();
-    auto secret = wanted.secret_file.empty() ? security::SecretText()
-                                             : security::read_password_file(wanted.secret_file);
+    auto secret = configured.secret_file.empty() ? security::SecretText()
+                                                 : security::read_password_file(configured.secret_file);
     if (!secret) return secret.error() + " (events.webhooks, secret_file)";
-    auto tls = url->address.tls ? client_tls(wanted.ca_file) : security::TlsPtr();
+    auto tls = url->address.tls ? client_tls(configured.ca_file) : security::TlsPtr();
     if (!tls) return tls.error() + " (events.webhooks, ca_file)";
     all.push_back({std::move(secret->text), std::move(*tls)});
   }
@@ -148,10 +149,11 @@ Result<std::unique_ptr<Webhooks>, std::string> Webhooks::open(boost::asio::io_co
                                                               obs::ControlMetrics& metrics) {
   assert(secrets.size() == config.events.webhooks.size());
   std::unique_ptr<Webhooks> webhooks(new Webhooks(io, secrets, metrics));
-  for (const auto& wanted : config.events.webhooks) {
-    auto url = config::parse_webhook_url(wanted.url);
+  for (const auto& configured : config.events.webhooks) {
+    auto url = config::parse_webhook_url(configured.url);
     if (!url) return "events.webhooks: " + url.error();
-    const auto filter = wanted.types.empty() ? EventFilter() : EventFilter::parse(joined(wanted.types, ","));
+    const auto filter =
+        configured.types.empty() ? EventFilter() : EventFilter::parse(joined(configured.types, ","));
     if (!filter) return "events.webhooks: " + filter.error();
     webhooks->hooks_.push_back(std::make_unique<Hook>(*webhooks, std::move(*url), *filter));
   }

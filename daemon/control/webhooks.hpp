@@ -19,7 +19,7 @@ namespace ringside::control {
 
 // What a response status (0: no response) means for the event that was sent.
 enum class WebhookVerdict : std::uint8_t { delivered, again, refused };
-[[nodiscard]] WebhookVerdict judge_webhook_answer(int status) noexcept;
+[[nodiscard]] WebhookVerdict classify_webhook_status(int status) noexcept;
 
 class Webhooks {
  public:
@@ -39,6 +39,7 @@ class Webhooks {
                                                                            obs::ControlMetrics&);
   ~Webhooks();
 
+  // Call with each new view (the snapshot of the cluster), to send the events that it contains.
   void on_view(api::ViewPtr);
 
  private:

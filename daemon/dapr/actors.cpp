@@ -21,11 +21,11 @@ constexpr int timeouts_max = 2;
 constexpr std::size_t timer_overhead = 400;  // bytes per timer in addition to its strings
 
 // Converts a wall time to an Instant at most 200 years ahead, because an Instant overflows after 292 years.
-Instant steady(WallTime time, Now now) {
+Instant to_steady_time(WallTime time, Now now) {
   return now.steady + std::min<Millis>(time - now.wall, std::chrono::years(200));
 }
 
-bool is_gone(int status) {
+bool means_instance_gone(int status) {
   return status / 100 == 2 || status == 404 || status == 410;
 }
 
@@ -48,7 +48,7 @@ Actors::Record* Actors::find(std::string_view name) const {
   return key == nullptr ? nullptr : key->attached<Record>();
 }
 
-Actors::Record& Actors::open(std::string_view name) {
+Actors::Record& Actors::find_or_create_record(std::string_view name) {
   if (Record* const record = find(name)) return *record;
   ++totals_.actors;
   keys::Key& key = table_.record(name);
@@ -57,19 +57,19 @@ Actors::Record& Actors::open(std::string_view name) {
 
 void Actors::erase(Record& record) {
   for (const auto& timer : record.timers) totals_.timer_bytes -= bytes_of(timer->what);
-  if (record.place) by_use_.erase(*record.place);
-  deactivate(record);
+  if (record.lru_position) lru_list_.erase(*record.lru_position);
+  mark_inactive(record);
   --totals_.actors;
   table_.detach(record.key(), record);
 }
 
-void Actors::activate(Record& record, std::uint64_t stamp) {
+void Actors::mark_active(Record& record, std::uint64_t stamp) {
   if (std::exchange(record.active, true)) return;
   record.stamp = record.stamp_before = stamp;
   ++counts_[std::string(type_part(record.key().name))];
 }
 
-void Actors::deactivate(Record& record) {
+void Actors::mark_inactive(Record& record) {
   if (!std::exchange(record.active, false)) return;
   const auto count = counts_.find(type_part(record.key().name));
   if (--count->second == 0) counts_.erase(count);
@@ -78,23 +78,24 @@ void Actors::deactivate(Record& record) {
 // Erases the record of a deactivated actor. The record and its timers are kept if the deactivation only
 // removed an instance left over from an earlier run of the daemon, because the timers were set for the next
 // instance.
-void Actors::deactivated(Record& record) {
+void Actors::finish_deactivation(Record& record) {
   const bool keeps_timers = may_be_inherited(record.key().name) && !record.timers.empty();
   if (history_ == History::inherited) {
-    if (cleared_.size() >= limits_.actors / limits_.tables)
-      cleared_.clear();  // bounds memory; the only cost is that some actors are deactivated again
-    cleared_.insert(TextHash()(record.key().name));
+    if (free_of_old_instances_.size() >= limits_.actors / limits_.tables)
+      free_of_old_instances_
+          .clear();  // bounds memory; the only cost is that some actors are deactivated again
+    free_of_old_instances_.insert(TextHash()(record.key().name));
   }
   if (!keeps_timers || record.cleanup == Cleanup::none) return erase(record);
-  deactivate(record);
+  mark_inactive(record);
   record.cleanup = Cleanup::none;
-  record.outdated = record.stale = record.erased = record.has_left = record.is_awaited = false;
+  record.outdated = record.stale = record.erased = record.has_moved = record.is_awaited = false;
   record.deactivation = 0;
   record.change_lane(record.queue, keys::Lane::memory);
 }
 
 bool Actors::may_be_inherited(std::string_view key) const {
-  return history_ == History::inherited && !cleared_.contains(TextHash()(key));
+  return history_ == History::inherited && !free_of_old_instances_.contains(TextHash()(key));
 }
 
 void Actors::drop_timer(Record& record, std::string_view name) {
@@ -114,8 +115,8 @@ Actors::Timer::Timer(Record& of, Due::Timer timer, const Schedule& times)
       schedule(times) {}
 
 // An actor has at most one timer call in flight, because a second call would only wait and waste one of the
-// limited slots for concurrent sends. A timer that fires during the call is skipped; timer_ended() schedules
-// it again.
+// limited slots for concurrent sends. A timer that fires during the call is skipped; on_timer_call_ended()
+// schedules it again.
 std::optional<keys::FiredTimer> Actors::Timer::fire(Now) {
   if (record.timer_call != 0) return std::nullopt;
   record.timer_call = number = ++record.actors.last_due_number_;
@@ -124,7 +125,7 @@ std::optional<keys::FiredTimer> Actors::Timer::fire(Now) {
 
 std::optional<keys::FiredTimer> Actors::Record::fire(Now now) {
   if (!outdated && calls > 0) return std::nullopt;  // still in use; leave() restarts the idle timer
-  if (const Instant end = used + idle_timeout; !outdated && end > now.steady) {
+  if (const Instant end = last_used + idle_timeout; !outdated && end > now.steady) {
     set(end);
     return std::nullopt;
   }
@@ -133,12 +134,12 @@ std::optional<keys::FiredTimer> Actors::Record::fire(Now now) {
                           .what = Due{key().name, deactivation, {}, cleanup == Cleanup::activate}};
 }
 
-void Actors::ended(const Due& due, End end, Now now) {
+void Actors::on_due_ended(const Due& due, End end, Now now) {
   Record* const record = find(due.key);
   if (record == nullptr) return;
-  if (due.timer) return timer_ended(*record, due, end, now);
+  if (due.timer) return on_timer_call_ended(*record, due, end, now);
   if (record->deactivation == due.number) record->deactivation = 0;
-  if (record->has_left) abandon(record->key());  // the deactivation has failed
+  if (record->has_moved) abandon(record->key());  // the deactivation has failed
   if (record->deactivation != 0 || record->queued() || !(record->active || record->outdated)) return;
   // Schedules another deactivation. It is urgent only for an outdated actor, whose calls have to wait for it.
   const Millis pause =
@@ -146,7 +147,7 @@ void Actors::ended(const Due& due, End end, Now now) {
   record->set(now.steady + (record->refusals > 0 ? refused_pause : pause));
 }
 
-void Actors::timer_ended(Record& record, const Due& due, End end, Now now) {
+void Actors::on_timer_call_ended(Record& record, const Due& due, End end, Now now) {
   if (record.timer_call != due.number) return;  // the actor has been deactivated meanwhile
   record.timer_call = 0;
   const auto at = std::ranges::find(record.timers, due.number, [](const auto& each) { return each->number; });
@@ -160,33 +161,33 @@ void Actors::timer_ended(Record& record, const Due& due, End end, Now now) {
       drop_timer(record, due.timer->name);
   }
   for (const auto& timer : record.timers)
-    if (!timer->queued()) timer->set(steady(timer->schedule.due, now));
+    if (!timer->queued()) timer->set(to_steady_time(timer->schedule.due, now));
   if (!record.active && !record.outdated && record.timers.empty()) erase(record);
 }
 
 // --- calls
 
-void Actors::expire(Record& record, Instant now) {
+void Actors::mark_outdated(Record& record, Instant now) {
   record.outdated = true;
   if (record.deactivation == 0) record.set(now);  // schedules a deactivation, unless one is in flight
 }
 
-void Actors::note_use(Record& record, Instant now) {
-  record.used = now;
-  if (record.place)
-    by_use_.splice(by_use_.end(), by_use_, *record.place);
+void Actors::mark_used(Record& record, Instant now) {
+  record.last_used = now;
+  if (record.lru_position)
+    lru_list_.splice(lru_list_.end(), lru_list_, *record.lru_position);
   else
-    record.place = by_use_.insert(by_use_.end(), &record);
+    record.lru_position = lru_list_.insert(lru_list_.end(), &record);
 }
 
 // Once 90% of the actor limit is reached, schedules the deactivation of the least recently used actor. The
 // margin is needed because deactivation takes time. If a call arrives before the deactivation starts, the
 // actor stays active.
 void Actors::make_room(Instant now) {
-  if (totals_.actors < limits_.actors - limits_.actors / 10 || by_use_.empty()) return;
-  Record& oldest = *by_use_.front();
-  by_use_.pop_front();
-  oldest.place.reset();
+  if (totals_.actors < limits_.actors - limits_.actors / 10 || lru_list_.empty()) return;
+  Record& oldest = *lru_list_.front();
+  lru_list_.pop_front();
+  oldest.lru_position.reset();
   oldest.idle_timeout = {};
   if (oldest.deactivation == 0) oldest.set(now);
 }
@@ -197,10 +198,10 @@ Actors::Verdict Actors::enter(std::string_view key, std::uint64_t due, std::uint
   Record* record = find(key);
   const bool deactivates = due != 0 && record != nullptr && record->deactivation == due;
   if (deactivates) {
-    activate(*record, stamp);
+    mark_active(*record, stamp);
     record->deactivation_at_app = due;
     ++record->calls;
-    return Verdict::goes;
+    return Verdict::admitted;
   }
   if (due != 0 && (record == nullptr || std::ranges::find(record->timers, due, [](const auto& each) {
                                           return each->number;
@@ -209,12 +210,12 @@ Actors::Verdict Actors::enter(std::string_view key, std::uint64_t due, std::uint
   if (record == nullptr) {
     make_room(now);
     if (totals_.actors >= limits_.actors) return Verdict::full;
-    record = &open(key);
+    record = &find_or_create_record(key);
   }
   if (record->active && !record->stale && !is_cache_current(key, stamp)) invalidate(key, now);
   if (!record->active && !record->outdated && may_be_inherited(key)) {
     record->cleanup = Cleanup::activate;
-    expire(*record, now);
+    mark_outdated(*record, now);
   }
   // When an actor has moved, its deactivation waits for the running call, and that call may be waiting for
   // reentrant calls. So reentrant calls are admitted even though the actor is outdated.
@@ -222,31 +223,32 @@ Actors::Verdict Actors::enter(std::string_view key, std::uint64_t due, std::uint
   if (record->outdated && !is_reentrant_call) return Verdict::outdated;
   if (record->calls >= type.stack_depth) return Verdict::too_deep;
   ++record->calls;
-  if (record->outdated) return Verdict::goes;
-  activate(*record, stamp);
+  if (record->outdated) return Verdict::admitted;
+  mark_active(*record, stamp);
   record->deactivation = 0;
   record->refusals = record->timeouts = record->cleanups = 0;
   record->idle_timeout = type.idle_timeout;
-  note_use(*record, now);
+  mark_used(*record, now);
   if (!record->queued()) record->set(now + record->idle_timeout);
-  return Verdict::goes;
+  return Verdict::admitted;
 }
 
 void Actors::leave(std::string_view key, std::uint64_t due, std::optional<int> status, Instant now) {
   Record* const record = find(key);
   if (record == nullptr || record->calls == 0) return;  // forget() dropped the actor: the app restarted
   --record->calls;
-  if (due != 0 && record->deactivation_at_app == due) return own_call_ended(*record, status, now);
-  record->used = now;
+  if (due != 0 && record->deactivation_at_app == due) return on_lifecycle_call_ended(*record, status, now);
+  record->last_used = now;
   if (!record->queued() && record->deactivation == 0) record->set(now + record->idle_timeout);
 }
 
 // Handles the end of a call that ringside itself made: a deactivation, or an activation (Cleanup::activate).
-void Actors::own_call_ended(Record& record, std::optional<int> status, Instant now) {
+void Actors::on_lifecycle_call_ended(Record& record, std::optional<int> status, Instant now) {
   const bool is_answered = status && !is_unavailable(*status);
   const bool activates = record.cleanup == Cleanup::activate;
   // Gives up after refusals_max activations, including timed-out ones, and treats the actor as deactivated.
-  if (activates && (is_answered || !status) && ++record.cleanups > refusals_max) return deactivated(record);
+  if (activates && (is_answered || !status) && ++record.cleanups > refusals_max)
+    return finish_deactivation(record);
   if (activates && is_answered) {
     record.cleanup = Cleanup::deactivate;
     // An instance from an earlier daemon run may have old state. `stale` stops it from saving that state.
@@ -264,8 +266,10 @@ void Actors::own_call_ended(Record& record, std::optional<int> status, Instant n
     record.deactivation = 0;  // makes enter() reject a deactivation that may still be queued
   }
   record.refusals = is_answered ? record.refusals + 1 : 0;
-  if (is_answered && (is_gone(*status) || record.refusals == refusals_max)) return deactivated(record);
-  // After a timeout, ended() has already run without scheduling a retry, so the retry is scheduled here.
+  if (is_answered && (means_instance_gone(*status) || record.refusals == refusals_max))
+    return finish_deactivation(record);
+  // After a timeout, on_due_ended() has already run without scheduling a retry, so the retry is scheduled
+  // here.
   if (record.deactivation == 0 && !record.queued()) record.set(now + undelivered_pause);
 }
 
@@ -290,7 +294,7 @@ void Actors::begin_save(std::string_view key, std::uint64_t from, std::uint64_t 
 
 // Ends a save. The old stamp must stop being accepted, because it can recur: every empty state has the stamp
 // 0.
-void Actors::saved(std::string_view key, std::uint64_t stamp) {
+void Actors::end_save(std::string_view key, std::uint64_t stamp) {
   Record* const record = find(key);
   if (record != nullptr && record->stamp == stamp) record->stamp_before = stamp;
 }
@@ -299,7 +303,7 @@ void Actors::invalidate(std::string_view key, Instant now) {
   Record* const record = find(key);
   if (record == nullptr || !record->active) return;
   record->stale = true;
-  expire(*record, now);
+  mark_outdated(*record, now);
 }
 
 void Actors::erase_state(std::string_view key, Instant now) {
@@ -334,11 +338,11 @@ std::optional<std::string> Actors::set_timer(std::string_view key, Due::Timer wh
   if (bytes > limits_.timer_bytes)
     return "the timers on one member are limited to " + std::to_string(limits_.timer_bytes) +
            " bytes; keep large data in the actor's state, or use reminders";
-  Record& record = open(key);
+  Record& record = find_or_create_record(key);
   drop_timer(record, what.name);
   totals_.timer_bytes += bytes_of(what);
   record.timers.emplace_back(std::make_unique<Timer>(record, std::move(what), schedule))
-      ->set(steady(schedule.due, now));
+      ->set(to_steady_time(schedule.due, now));
   return std::nullopt;
 }
 
@@ -357,7 +361,7 @@ void Actors::set_history(History history) {
 
 void Actors::new_process() {
   history_ = History::fresh;
-  cleared_ = {};
+  free_of_old_instances_ = {};
 }
 
 bool Actors::has_record(const keys::Key& key) {
@@ -381,7 +385,7 @@ bool Actors::is_awaited(std::string_view key, std::uint64_t due) const {
 
 void Actors::Record::hand_over(Instant due, keys::Lane lane) {
   if (!uses_key()) return;
-  has_left = outdated = true;
+  has_moved = outdated = true;
   if (is_awaited) return;
   is_awaited = lane == keys::Lane::awaited;
   change_lane(queue, lane);
@@ -393,7 +397,7 @@ void Actors::release(keys::Key& key, Instant now) {
   if (record == nullptr || record->outdated) return;
   if (!record->active) return erase(*record);
   record->change_lane(record->queue, keys::Lane::moved);
-  expire(*record, now);
+  mark_outdated(*record, now);
 }
 
 }  // namespace ringside::dapr

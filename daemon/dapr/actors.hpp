@@ -52,7 +52,8 @@ class Actors {
   Actors(const Actors&) = delete;
   Actors& operator=(const Actors&) = delete;
 
-  // A timer call or deactivation that must be sent to the app now. The sender must call ended() afterwards.
+  // A timer call or deactivation that must be sent to the app now. The sender must call on_due_ended()
+  // afterwards.
   struct Due {
     std::string key;
     std::uint64_t number = 0;  // identifies the request; never 0, never reused
@@ -63,18 +64,19 @@ class Actors {
     std::optional<Timer> timer{};  // nullopt: a deactivation
     bool activates = false;        // true: send an activation instead of the deactivation (see Cleanup)
   };
+  // How the request for a Due has ended.
   enum class End : std::uint8_t {
-    over,
+    over,         // the request has ended in any other way
     cancelled,    // the app has cancelled the timer
     undelivered,  // the app certainly didn't get the request, so it is retried after a delay
   };
   // Reports how the request for a Due ended.
-  void ended(const Due&, End, Now);
+  void on_due_ended(const Due&, End, Now);
 
   // --- calls; the caller holds the actor's turn
-  // Whether a call may go to the app (`goes`), or why not.
+  // Whether a call may go to the app (`admitted`), or why not.
   enum class Verdict : std::uint8_t {
-    goes,
+    admitted,
     outdated,   // the actor has to be deactivated first
     too_early,  // set_history() has not been called yet
     too_deep,   // the call would exceed ActorType::stack_depth
@@ -85,8 +87,8 @@ class Actors {
   // for any other call. `stamp` identifies the stored version of the actor's state.
   [[nodiscard]] Verdict enter(std::string_view key, std::uint64_t due, std::uint64_t stamp, const ActorType&,
                               Instant now);
-  // Ends a call for which enter() returned Verdict::goes. `status` is the response's HTTP status, or nullopt
-  // if there was no response but the app may have received the call. A deactivation is retried unless
+  // Ends a call for which enter() returned Verdict::admitted. `status` is the response's HTTP status, or
+  // nullopt if there was no response but the app may have received the call. A deactivation is retried unless
   // `status` shows that the instance is gone.
   void leave(std::string_view key, std::uint64_t due, std::optional<int> status, Instant now);
 
@@ -94,10 +96,11 @@ class Actors {
   [[nodiscard]] bool is_active(std::string_view key) const;
   // Whether the app's cached state of the actor is current. `stamp` identifies the version in the store.
   [[nodiscard]] bool is_cache_current(std::string_view key, std::uint64_t stamp) const;
-  // Call when a save starts that changes the state's stamp from `from` to `to`. is_cache_current() accepts both
-  // stamps until saved() is called.
+  // Call when a save starts that changes the state's stamp from `from` to `to`. is_cache_current() accepts
+  // both stamps until end_save() is called.
   void begin_save(std::string_view key, std::uint64_t from, std::uint64_t to);
-  void saved(std::string_view key, std::uint64_t stamp);
+  // Call when the save that wrote this stamp is confirmed.
+  void end_save(std::string_view key, std::uint64_t stamp);
   void invalidate(std::string_view key, Instant now);   // marks the state that the app has cached as outdated
   void erase_state(std::string_view key, Instant now);  // calls invalidate(), and sets has_erased_instance()
   // Whether the actor's state was erased during a call, and the app's instance still has the old state.
@@ -167,43 +170,44 @@ class Actors {
     bool outdated = false;    // the actor must be deactivated before its next call
     bool stale = false;       // the app's cached state is outdated, so any save is refused
     bool erased = false;      // the state was erased during a call, but the instance still has it
-    bool has_left = false;    // the actor has moved, and its next host is waiting for the deactivation
+    bool has_moved = false;   // the actor has moved, and its next host is waiting for the deactivation
     bool is_awaited = false;  // a call is also waiting for the deactivation, which is therefore urgent
     Cleanup cleanup = Cleanup::none;
     int calls = 0;     // calls in progress at the app
     int refusals = 0;  // consecutive deactivations that got an error response
     int timeouts = 0;  // consecutive deactivations without a response
     int cleanups = 0;  // activations sent for Cleanup since the last normal call; at most refusals_max
-    std::optional<std::list<Record*>::iterator> place{};  // the record's position in by_use_
-    Instant used{};
+    std::optional<std::list<Record*>::iterator> lru_position{};  // the record's position in lru_list_
+    Instant last_used{};
     Millis idle_timeout{};
     std::vector<std::unique_ptr<Actors::Timer>> timers{};
   };
 
   [[nodiscard]] Record* find(std::string_view key) const;
-  Record& open(std::string_view key);  // finds or creates the actor's record
+  Record& find_or_create_record(std::string_view key);  // finds or creates the actor's record
   void erase(Record&);
-  void activate(Record&, std::uint64_t stamp);
-  void deactivate(Record&);
+  void mark_active(Record&, std::uint64_t stamp);
+  void mark_inactive(Record&);
   // Handles the end of a deactivation or activation that ringside itself has sent.
-  void own_call_ended(Record&, std::optional<int> status, Instant now);
-  void deactivated(Record&);
+  void on_lifecycle_call_ended(Record&, std::optional<int> status, Instant now);
+  void finish_deactivation(Record&);
   // Whether the app may still have an instance of this actor from an earlier run of the daemon.
   [[nodiscard]] bool may_be_inherited(std::string_view key) const;
   void drop_timer(Record&, std::string_view name);
-  void expire(Record&, Instant now);  // marks the actor as outdated, and schedules its deactivation
-  void note_use(Record&, Instant now);
+  void mark_outdated(Record&, Instant now);  // marks the actor as outdated, and schedules its deactivation
+  void mark_used(Record&, Instant now);
   void make_room(Instant now);  // near the actor limit, deactivates the least recently used actor
-  void timer_ended(Record&, const Due&, End, Now);
+  void on_timer_call_ended(Record&, const Due&, End, Now);
 
   keys::Table& table_;
   Totals& totals_;
   Limits limits_;
   History history_ = History::unknown;
   // The key hashes of the actors that are known to have no instance left from an earlier run of the daemon.
-  boost::unordered_flat_set<std::size_t> cleared_;
+  boost::unordered_flat_set<std::size_t> free_of_old_instances_;
   Counts counts_;
-  std::list<Record*> by_use_;  // the active actors that make_room() can deactivate, least recently used first
+  std::list<Record*>
+      lru_list_;  // the active actors that make_room() can deactivate, least recently used first
   std::uint64_t last_due_number_ = 0;
 };
 

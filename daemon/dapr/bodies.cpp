@@ -16,7 +16,7 @@ namespace {
 
 using protozero::pbf_reader;
 
-Error not_json(const std::string& form) {
+Error not_json_error(const std::string& form) {
   return malformed_request("the body must be a JSON " + form +
                            ", with no numbers beyond the range of a double");
 }
@@ -66,10 +66,11 @@ Result<Operation, Error> make_operation(std::string_view type, std::string key, 
 }
 
 Result<Operation, Error> read_json_operation(const json::Members& members) {
-  const auto request = json::members_of_part(json::member(members, "request"));
+  const auto request = json::members_of_validated(json::member(members, "request"));
   if (!request) return bad_operation("an operation has no request");
   std::string key = json::string_of(json::member(*request, "key")).value_or("");
-  const auto metadata = json::members_of_part(json::member(*request, "metadata")).value_or(json::Members());
+  const auto metadata =
+      json::members_of_validated(json::member(*request, "metadata")).value_or(json::Members());
   if (has_etag(members) || has_etag(*request) || has_etag(metadata)) return etag_mismatch(key);
   const auto ttl = json::member(metadata, "ttlInSeconds");
   return make_operation(json::string_of(json::member(members, "operation")).value_or(""), std::move(key),
@@ -91,10 +92,10 @@ Result<Operation, Error> read_operation_message(pbf_reader message) {
     switch (message.tag()) {
       case 1: type = text_of(message); break;
       case 2: key = text_of(message); break;
-      case 3: value = read_any(part_of(message)); break;
+      case 3: value = read_any(nested_message_of(message)); break;
       case 4: {
         std::string_view name, text;  // field 4 is one item of the operation's metadata map
-        read_fields(part_of(message), name, text);
+        read_fields(nested_message_of(message), name, text);
         if (name == "ttlInSeconds") ttl = text;
         if (http::equals_ignore_case(name, "etag")) etag = text;
         break;
@@ -121,7 +122,7 @@ Error unknown_field(std::string_view name, std::string_view of) {
                            "; leave it out");
 }
 
-bool is_among(std::string_view name, std::initializer_list<std::string_view> names) {
+bool is_one_of(std::string_view name, std::initializer_list<std::string_view> names) {
   return std::ranges::any_of(names, [name](auto each) { return http::equals_ignore_case(name, each); });
 }
 
@@ -141,7 +142,7 @@ Result<FailurePolicy, Error> read_constant_message(pbf_reader message) {
   FailurePolicy policy = constant_policy;
   while (message.next()) {
     if (message.tag() == 1) {
-      const auto interval = read_duration(part_of(message));
+      const auto interval = read_duration(nested_message_of(message));
       if (!interval)
         return malformed_request("the interval of a failure policy must be between 0 and 100 years");
       policy.interval = std::max(*interval, least_interval);
@@ -158,13 +159,13 @@ Result<FailurePolicy, Error> read_json_constant(const json::Members& members) {
   FailurePolicy policy = constant_policy;
   for (const auto& [name, value] : members) {
     if (is_absent(value)) continue;
-    if (is_among(name, {"interval"})) {
+    if (is_one_of(name, {"interval"})) {
       const auto step = parse_step(json::string_of(value).value_or(""));
       if (!step || step->months != 0)
         return malformed_request("the interval of a failurePolicy must be a string such as 1.5s, not " +
                                  quote(value));
       policy.interval = std::max(step->time, least_interval);
-    } else if (is_among(name, {"maxRetries", "max_retries"})) {
+    } else if (is_one_of(name, {"maxRetries", "max_retries"})) {
       std::uint32_t retries = 0;
       const auto read = std::from_chars(value.data(), value.data() + value.size(), retries);
       if (read.ec != std::errc() || read.ptr != value.data() + value.size())
@@ -182,12 +183,12 @@ Result<FailurePolicy, Error> read_json_policy(std::string_view json) {
   if (kinds) std::erase_if(*kinds, [](const auto& each) { return is_absent(each.second); });
   if (kinds && kinds->empty()) return FailurePolicy();
   const auto settings =
-      kinds && kinds->size() == 1 ? json::members_of_part(kinds->front().second) : std::nullopt;
+      kinds && kinds->size() == 1 ? json::members_of_validated(kinds->front().second) : std::nullopt;
   if (!settings)
     return malformed_request("a failurePolicy must contain exactly one object, either drop or constant");
   const std::string& kind = kinds->front().first;
-  if (is_among(kind, {"constant"})) return read_json_constant(*settings);
-  if (!is_among(kind, {"drop"})) return unknown_field(kind, "a failurePolicy");
+  if (is_one_of(kind, {"constant"})) return read_json_constant(*settings);
+  if (!is_one_of(kind, {"drop"})) return unknown_field(kind, "a failurePolicy");
   if (!settings->empty()) return unknown_field(settings->front().first, "the failurePolicy drop");
   return drop_policy;
 }
@@ -229,11 +230,11 @@ Result<Registration, Error> read_registration_message(pbf_reader message, Regist
 
 // Returns the member of `registration` that stores the JSON string field `name`, or null if there is no such
 // field.
-std::string* text_named(std::string_view name, Registered what, Registration& registration) {
-  if (is_among(name, {"dueTime"})) return &registration.times.due_time;
-  if (is_among(name, {"period"})) return &registration.times.period;
-  if (is_among(name, {"ttl"})) return &registration.times.ttl;
-  return what == Registered::timer && is_among(name, {"callback"}) ? &registration.callback : nullptr;
+std::string* string_field_named(std::string_view name, Registered what, Registration& registration) {
+  if (is_one_of(name, {"dueTime"})) return &registration.times.due_time;
+  if (is_one_of(name, {"period"})) return &registration.times.period;
+  if (is_one_of(name, {"ttl"})) return &registration.times.ttl;
+  return what == Registered::timer && is_one_of(name, {"callback"}) ? &registration.callback : nullptr;
 }
 
 Result<Registration, Error> read_json_registration(const json::Members& members, Registered what) {
@@ -241,17 +242,17 @@ Result<Registration, Error> read_json_registration(const json::Members& members,
   Registration registration{.data = std::string(json::member(members, "data"))};
   for (const auto& [name, value] : members) {
     // Some SDKs repeat the name, type and id from the path in the body. These fields are ignored.
-    if (is_absent(value) || is_among(name, {"data", "name", "reminderName", "actorType", "actorId"}))
+    if (is_absent(value) || is_one_of(name, {"data", "name", "reminderName", "actorType", "actorId"}))
       continue;
-    if (std::string* const text = text_named(name, what, registration)) {
+    if (std::string* const text = string_field_named(name, what, registration)) {
       auto read = json::string_of(value);
       if (!read) return malformed_request(name + " must be a string, not " + quote(value));
       *text = std::move(*read);
-    } else if (reminder && is_among(name, {"overwrite"})) {
+    } else if (reminder && is_one_of(name, {"overwrite"})) {
       if (value != "true" && value != "false")
         return malformed_request("overwrite must be true or false, not " + quote(value));
       registration.overwrites = value == "true";
-    } else if (reminder && is_among(name, {"failurePolicy", "failure_policy"})) {
+    } else if (reminder && is_one_of(name, {"failurePolicy", "failure_policy"})) {
       const auto policy = read_json_policy(value);
       if (!policy) return policy.error();
       registration.policy = *policy;
@@ -285,9 +286,9 @@ Result<std::vector<Operation>, Error> read_operations(std::string_view body, Enc
   };
   if (encoding == Encoding::json) {
     const auto elements = json::elements_of(body);
-    if (!elements) return not_json("list of operations");
+    if (!elements) return not_json_error("list of operations");
     for (const auto element : *elements) {
-      const auto members = json::members_of_part(element);
+      const auto members = json::members_of_validated(element);
       if (!members) return malformed_request("an operation must be a JSON object");
       if (auto error = add(read_json_operation(*members))) return std::move(*error);
     }
@@ -296,7 +297,7 @@ Result<std::vector<Operation>, Error> read_operations(std::string_view body, Enc
   try {
     pbf_reader message = reader_of(body);
     while (message.next(3, protozero::pbf_wire_type::length_delimited))
-      if (auto error = add(read_operation_message(part_of(message)))) return std::move(*error);
+      if (auto error = add(read_operation_message(nested_message_of(message)))) return std::move(*error);
   } catch (const protozero::exception& error) {
     return malformed_request(error.what());
   }
@@ -306,7 +307,7 @@ Result<std::vector<Operation>, Error> read_operations(std::string_view body, Enc
 Result<Registration, Error> read_registration(std::string_view body, Encoding encoding, Registered what) {
   if (encoding == Encoding::json) {
     const auto members = json::members_of(body);
-    if (!members) return not_json("object with the strings dueTime, period and ttl");
+    if (!members) return not_json_error("object with the strings dueTime, period and ttl");
     return read_json_registration(*members, what);
   }
   try {
@@ -321,7 +322,7 @@ Result<FailurePolicy, Error> read_failure_policy(std::string_view bytes) {
   Result<FailurePolicy, Error> policy = FailurePolicy();
   while (policy && message.next()) {
     if (message.tag() == 2) {
-      policy = read_constant_message(part_of(message));
+      policy = read_constant_message(nested_message_of(message));
     } else if (message.tag() == 1) {
       policy = drop_policy;
       message.skip();

@@ -15,6 +15,7 @@
 
 namespace ringside::dapr {
 
+// The format of a request's body: JSON, or a Protobuf message.
 enum class Encoding : std::uint8_t { json, message };
 // The Content-Type with which members forward the Protobuf message of a gRPC call.
 inline constexpr std::string_view message_type = "application/protobuf";
@@ -36,6 +37,7 @@ struct Registration {
   FailurePolicy policy{};
   friend bool operator==(const Registration&, const Registration&) = default;
 };
+// What a Registration is for.
 enum class Registered : std::uint8_t { timer, reminder };
 // Parses a timer or reminder registration. The error (status 400) names a malformed, unknown or inapplicable
 // field. `times` is not validated here; make_schedule() does that later.

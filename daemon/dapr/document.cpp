@@ -64,7 +64,7 @@ std::optional<Reminder> read_reminder(protozero::pbf_reader message) {
   return reminder;
 }
 
-bool is_over(WallTime expires, WallTime now) {
+bool has_expired(WallTime expires, WallTime now) {
   return expires != WallTime{} && expires <= now;
 }
 
@@ -74,8 +74,9 @@ void Document::apply(std::span<const Operation> operations, WallTime now, std::u
   // Collects each key's last operation and sorts `state` once. Sorted insertion would take quadratic time.
   std::map<std::string_view, const Operation*> last;
   for (const Operation& operation : operations) last[operation.key] = &operation;
-  std::erase_if(
-      state, [&](const StateValue& each) { return is_over(each.expires, now) || last.contains(each.key); });
+  std::erase_if(state, [&](const StateValue& each) {
+    return has_expired(each.expires, now) || last.contains(each.key);
+  });
   for (const auto& [key, each] : last)
     if (!each->removes)
       state.push_back({each->key, each->value, each->ttl == Millis::zero() ? WallTime{} : now + each->ttl});
@@ -105,14 +106,14 @@ const Reminder* Document::next_reminder() const {
   return at == reminders.end() ? nullptr : &*at;
 }
 
-bool Document::called(const Reminder& sent, bool succeeded, WallTime now) {
+bool Document::record_reminder_call(const Reminder& sent, bool succeeded, WallTime now) {
   const auto at = std::ranges::find(reminders, sent);
   if (at == reminders.end()) return false;
   if (!succeeded && ++at->failures != at->policy.attempts) {
     const Millis interval = at->policy.interval;
     at->retry =
         now + (interval == Millis::zero() ? messages::backoff_after(at->failures - quick_retries) : interval);
-    if (is_over(at->schedule.ends, at->retry)) reminders.erase(at);
+    if (has_expired(at->schedule.ends, at->retry)) reminders.erase(at);
     return true;
   }
   at->failures = 0;
@@ -153,13 +154,13 @@ std::optional<Document> decode(std::string_view bytes) {
   try {
     for (auto message = reader_of(bytes); message.next();) {
       if (message.tag() == stamp_field) {
-        expect(message, protozero::pbf_wire_type::fixed64);
+        expect_wire_type(message, protozero::pbf_wire_type::fixed64);
         document.stamp = message.get_fixed64();
       } else if (message.tag() == state_field) {
         StateValue& each = document.state.emplace_back();
-        read_fields(part_of(message), each.key, each.value, each.expires);
+        read_fields(nested_message_of(message), each.key, each.value, each.expires);
       } else if (message.tag() == reminder_field) {
-        auto reminder = read_reminder(part_of(message));
+        auto reminder = read_reminder(nested_message_of(message));
         if (!reminder) return std::nullopt;
         document.reminders.push_back(std::move(*reminder));
       } else {
@@ -187,9 +188,9 @@ Found find_value(std::string_view document, std::string_view key, WallTime now) 
     while (message.next(state_field, protozero::pbf_wire_type::length_delimited)) {
       std::string_view found_key, value;
       WallTime expires{};
-      read_fields(part_of(message), found_key, value, expires);
+      read_fields(nested_message_of(message), found_key, value, expires);
       if (found_key != key) continue;
-      if (is_over(expires, now)) return {};
+      if (has_expired(expires, now)) return {};
       return {.value = value};
     }
   } catch (const protozero::exception&) {

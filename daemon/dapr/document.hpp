@@ -83,7 +83,7 @@ struct Document {
   [[nodiscard]] const Reminder* next_reminder() const;  // the reminder due first; null: no reminders
   // Records the result of a reminder's call, and schedules its retry or next call, or removes it if there is
   // none. Returns false if the reminder has been changed or removed in the meantime.
-  bool called(const Reminder&, bool succeeded, WallTime now);
+  bool record_reminder_call(const Reminder&, bool succeeded, WallTime now);
 
   [[nodiscard]] bool empty() const { return state.empty() && reminders.empty(); }
   // Returns the time until the whole document expires, or 0 if it never does.

@@ -15,6 +15,7 @@ struct Error {
 
 [[nodiscard]] std::string to_json(const Error&);
 
+// Values of Error::code.
 inline constexpr std::string_view malformed = "ERR_MALFORMED_REQUEST";
 inline constexpr std::string_view call_failed = "ERR_ACTOR_INVOKE_METHOD";
 inline constexpr std::string_view not_active = "ERR_ACTOR_INSTANCE_MISSING";

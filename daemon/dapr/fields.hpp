@@ -13,12 +13,13 @@
 
 namespace ringside::dapr {
 
-inline void expect(const protozero::pbf_reader& message, protozero::pbf_wire_type type) {
+inline void expect_wire_type(const protozero::pbf_reader& message, protozero::pbf_wire_type type) {
   if (message.wire_type() != type) throw protozero::unknown_pbf_wire_type_exception();
 }
 
+// Reads the current field as bytes, without copying them.
 [[nodiscard]] inline std::string_view view_of(protozero::pbf_reader& message) {
-  expect(message, protozero::pbf_wire_type::length_delimited);
+  expect_wire_type(message, protozero::pbf_wire_type::length_delimited);
   const auto view = message.get_view();
   return {view.data(), view.size()};
 }
@@ -29,11 +30,11 @@ inline void expect(const protozero::pbf_reader& message, protozero::pbf_wire_typ
   return {bytes.data(), bytes.size()};
 }
 // Reads the current field as a nested message.
-[[nodiscard]] inline protozero::pbf_reader part_of(protozero::pbf_reader& message) {
+[[nodiscard]] inline protozero::pbf_reader nested_message_of(protozero::pbf_reader& message) {
   return reader_of(view_of(message));
 }
 [[nodiscard]] inline std::int64_t number_of(protozero::pbf_reader& message) {
-  expect(message, protozero::pbf_wire_type::varint);
+  expect_wire_type(message, protozero::pbf_wire_type::varint);
   return message.get_int64();
 }
 

@@ -18,14 +18,14 @@
 namespace ringside::dapr {
 namespace {
 
-constexpr std::string_view bars = "||";
+constexpr std::string_view key_separator = "||";
 // The scheduler stores this policy for a reminder that was registered without one.
-constexpr FailurePolicy scheduler_default{.interval = std::chrono::seconds(1), .attempts = 4};
+constexpr FailurePolicy scheduler_default_policy{.interval = std::chrono::seconds(1), .attempts = 4};
 
-std::string_view take_part(std::string_view& rest) {
-  const auto end = rest.find(bars);
+std::string_view take_segment(std::string_view& rest) {
+  const auto end = rest.find(key_separator);
   const auto part = rest.substr(0, end);
-  rest.remove_prefix(end == rest.npos ? rest.size() : end + bars.size());
+  rest.remove_prefix(end == rest.npos ? rest.size() : end + key_separator.size());
   return part;
 }
 
@@ -46,9 +46,9 @@ WallTime read_time(protozero::pbf_reader message) {
 }
 
 // Returns the bytes of the google.protobuf.BytesValue that a google.protobuf.Any wraps.
-std::string read_data(std::string_view bytes) {
+std::string read_wrapped_bytes(std::string_view bytes) {
   for (auto any = reader_of(bytes); any.next(2);) {
-    auto value = part_of(any);
+    auto value = nested_message_of(any);
     if (!value.next()) continue;
     if (value.tag() != 1) throw protozero::exception();  // the Any does not hold a BytesValue
     return text_of(value);
@@ -69,8 +69,8 @@ void read_api_job(protozero::pbf_reader message, Job& job) {
       case 1: job.schedule = text_of(message); break;
       case 4: job.repeats = read_count(message); break;
       case 5:  // Any with a JobMetadata, whose first field is the app's id
-        for (auto any = part_of(message); any.next(2);)
-          if (auto metadata = part_of(any); metadata.next(1)) job.app = text_of(metadata);
+        for (auto any = nested_message_of(message); any.next(2);)
+          if (auto metadata = nested_message_of(any); metadata.next(1)) job.app = text_of(metadata);
         break;
       case 6: job.payload = text_of(message); break;
       case 7: job.policy = text_of(message); break;
@@ -84,10 +84,10 @@ Job read_job(std::string_view bytes) {
   for (auto message = reader_of(bytes); message.next();) {
     switch (message.tag()) {
       case 1: job.id = number_of(message); break;
-      case 2: job.starts = read_time(part_of(message)); break;
-      case 3: job.due = read_time(part_of(message)); break;
-      case 4: job.ends = read_time(part_of(message)); break;
-      case 5: read_api_job(part_of(message), job); break;
+      case 2: job.starts = read_time(nested_message_of(message)); break;
+      case 3: job.due = read_time(nested_message_of(message)); break;
+      case 4: job.ends = read_time(nested_message_of(message)); break;
+      case 5: read_api_job(nested_message_of(message), job); break;
       default: message.skip();
     }
   }
@@ -101,17 +101,17 @@ void Import::add_problem(std::string_view subject, std::string_view text) {
 }
 
 // Splits `text` (TYPE||ID||NAME) into the actor's key and NAME. On failure, adds a problem about `subject`.
-std::optional<Import::Named> Import::name_of(std::string_view subject, std::string_view text) {
-  const auto type = take_part(text);
-  const auto last = text.rfind(bars);
-  if (type.empty() || last == text.npos || last == 0 || last + bars.size() == text.size()) {
+std::optional<Import::ActorItem> Import::parse_actor_item(std::string_view subject, std::string_view text) {
+  const auto type = take_segment(text);
+  const auto last = text.rfind(key_separator);
+  if (type.empty() || last == text.npos || last == 0 || last + key_separator.size() == text.size()) {
     add_problem(subject,
                 "it does not belong to an actor, and ringside only implements Dapr's actor API; store it "
                 "with PUT /v1/state/{key}");
     return std::nullopt;
   }
   const ActorName actor{std::string(type), std::string(text.substr(0, last))};
-  Named named{key_of(actor), std::string(text.substr(last + bars.size()))};
+  ActorItem named{key_of(actor), std::string(text.substr(last + key_separator.size()))};
   if (type.starts_with("dapr.internal.")) {
     add_problem(
         named.key,
@@ -127,7 +127,7 @@ std::optional<Import::Named> Import::name_of(std::string_view subject, std::stri
     return std::nullopt;
   }
   // An extra `||` could be part of ID or of NAME. It is taken as part of ID, where it is more common.
-  if (text.find(bars) != last)
+  if (text.find(key_separator) != last)
     add_problem(subject, "its || separators are ambiguous; it is imported as " + quote(named.name) +
                              " of the actor " + quote(actor.id) +
                              ", and the app will not find it under any other name");
@@ -136,15 +136,15 @@ std::optional<Import::Named> Import::name_of(std::string_view subject, std::stri
 
 void Import::add_row(std::string_view key, std::string value, WallTime expires) {
   std::string_view rest = key;
-  if (const auto app = take_part(rest); app != app_) {
+  if (const auto app = take_segment(rest); app != app_) {
     if (app == "actors") add_old_reminders(key, value);
     return;
   }
   if (expires != WallTime{} && expires <= now_) {
-    ++expired_;
+    ++expired_count_;
     return;
   }
-  const auto named = name_of(key, rest);
+  const auto named = parse_actor_item(key, rest);
   if (!named) return;
   Document& document = documents_[named->key];
   document.stamp = 1;
@@ -165,12 +165,15 @@ void Import::add_old_reminders(std::string_view key, std::string_view value) {
   if (!elements)
     return add_problem(key, "it is not a list of reminders in the format that Dapr used before 1.15");
   for (const auto element : *elements) {
-    const json::Members members = json::members_of_part(element).value_or(json::Members());
+    const json::Members members = json::members_of_validated(element).value_or(json::Members());
     const auto part = [&members](std::string_view name) {
       return json::string_of(json::member(members, name)).value_or("?");
     };
-    old_reminders_.insert(
-        part("actorType").append(bars).append(part("actorID")).append(bars).append(part("name")));
+    old_reminders_.insert(part("actorType")
+                              .append(key_separator)
+                              .append(part("actorID"))
+                              .append(key_separator)
+                              .append(part("name")));
   }
 }
 
@@ -191,7 +194,7 @@ void Import::add_counter(std::string_view name, std::string_view value) {
       switch (message.tag()) {
         case 1: counter->job = number_of(message); break;
         case 2: counter->calls = read_count(message); break;
-        case 3: counter->last = read_time(part_of(message)); break;
+        case 3: counter->last = read_time(nested_message_of(message)); break;
         default: message.skip();
       }
     }
@@ -213,24 +216,25 @@ void Import::add_job(std::string_view key, std::string_view value) {
   }
   const std::string_view name = key.substr(jobs_prefix.size());  // NAMESPACE||TYPE||ID||NAME
   std::string_view rest = name;
-  const auto space = take_part(rest);
-  scheduled_.emplace(rest);
+  const auto space = take_segment(rest);
+  scheduler_reminders_.emplace(rest);
   if (job.app != app_) return;
-  spaces_.emplace(space);
-  const auto named = name_of(key, rest);
+  namespaces_.emplace(space);
+  const auto named = parse_actor_item(key, rest);
   if (!named) return;
-  const auto left_out = [&](const std::string& why) {
+  const auto skip_reminder = [&](const std::string& why) {
     add_problem(key, why + "; register the reminder again after the migration");
   };
   const auto schedule = make_schedule({.period = job.schedule}, Begins::now, now_);
-  if (!schedule) return left_out(schedule.error());
-  if (job.due == WallTime{} && job.starts == WallTime{}) return left_out("it has no time for its first call");
-  const std::string data = read_data(job.payload);
-  if (!data.empty() && !nlohmann::ordered_json::accept(data)) return left_out("its data is not JSON");
+  if (!schedule) return skip_reminder(schedule.error());
+  if (job.due == WallTime{} && job.starts == WallTime{})
+    return skip_reminder("it has no time for its first call");
+  const std::string data = read_wrapped_bytes(job.payload);
+  if (!data.empty() && !nlohmann::ordered_json::accept(data)) return skip_reminder("its data is not JSON");
   const auto policy = read_failure_policy(job.policy);
-  if (!policy) return left_out("its failure policy cannot be used: " + policy.error().message);
+  if (!policy) return skip_reminder("its failure policy cannot be used: " + policy.error().message);
   const auto found = counters_.find(name);
-  if (found != counters_.end() && !found->second) return left_out("its call count cannot be read");
+  if (found != counters_.end() && !found->second) return skip_reminder("its call count cannot be read");
   // A counter with a different job id is left over from an earlier registration, so it is ignored.
   const Counter counter =
       found != counters_.end() && found->second->job == job.id ? *found->second : Counter();
@@ -238,7 +242,7 @@ void Import::add_job(std::string_view key, std::string_view value) {
   constexpr std::string_view every = "@every ";
   const std::string period = job.schedule.substr(job.schedule.starts_with(every) ? every.size() : 0);
   Reminder reminder{.name = named->name, .data = data, .times = {.period = period}, .schedule = *schedule};
-  if (*policy != scheduler_default) reminder.policy = *policy;
+  if (*policy != scheduler_default_policy) reminder.policy = *policy;
   Schedule& next = reminder.schedule;
   next.calls_left = next.period.is_zero() ? 1 : job.repeats;
   next.ends = job.ends;
@@ -251,7 +255,7 @@ void Import::add_job(std::string_view key, std::string_view value) {
   }
   is_over = is_over || (next.ends != WallTime{} && next.ends <= std::max(next.due, now_));
   if (is_over) {
-    ++expired_;
+    ++expired_count_;
     return;
   }
   documents_[named->key].set(std::move(reminder));
@@ -272,12 +276,12 @@ void Import::finish(std::int64_t value_max) {
                       remedy);
   }
   for (const std::string& name : old_reminders_)
-    if (!scheduled_.contains(name))
+    if (!scheduler_reminders_.contains(name))
       add_problem(name,
                   "this reminder is in the state store, as it was before Dapr 1.15, rather than in the "
                   "scheduler; unless it has expired or belongs to another app, run daprd 1.15 to migrate it");
-  if (spaces_.size() > 1)
-    for (const std::string& space : spaces_)
+  if (namespaces_.size() > 1)
+    for (const std::string& space : namespaces_)
       add_problem("namespace " + space,
                   "several namespaces have reminders for an app with this id, and the import merges them");
   if (documents_.empty())
@@ -285,7 +289,7 @@ void Import::finish(std::int64_t value_max) {
 }
 
 Import::Counts Import::counts() const {
-  Counts counts{.expired = expired_};
+  Counts counts{.expired = expired_count_};
   for (const auto& [key, document] : documents_) {
     counts.values += document.state.size();
     counts.reminders += document.reminders.size();

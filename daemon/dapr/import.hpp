@@ -56,11 +56,11 @@ class Import {
     int calls = 0;
     WallTime last{};
   };
-  struct Named {
+  struct ActorItem {
     std::string key, name;  // ringside's key of the actor, and the name of its value or reminder
   };
 
-  [[nodiscard]] std::optional<Named> name_of(std::string_view subject, std::string_view text);
+  [[nodiscard]] std::optional<ActorItem> parse_actor_item(std::string_view subject, std::string_view text);
   void add_old_reminders(std::string_view key, std::string_view value);
   void add_counter(std::string_view name, std::string_view value);
   void add_job(std::string_view key, std::string_view value);
@@ -69,11 +69,11 @@ class Import {
   WallTime now_;
   std::map<std::string, Document> documents_;
   std::map<std::string, std::optional<Counter>, std::less<>> counters_;  // by job name; nullopt: unreadable
-  // The reminders of all apps, as TYPE||ID||NAME. scheduled_ lists those found in the scheduler, and
-  // old_reminders_ those that Dapr kept in the state store before 1.15.
-  std::set<std::string> scheduled_, old_reminders_;
-  std::set<std::string> spaces_;  // namespaces of the app's reminders
-  std::size_t expired_ = 0;
+  // The reminders of all apps, as TYPE||ID||NAME. scheduler_reminders_ lists those found in the scheduler,
+  // and old_reminders_ those that Dapr kept in the state store before 1.15.
+  std::set<std::string> scheduler_reminders_, old_reminders_;
+  std::set<std::string> namespaces_;  // namespaces of the app's reminders
+  std::size_t expired_count_ = 0;
   std::set<std::string> problems_;
 };
 

@@ -24,6 +24,7 @@ enum class What : std::uint8_t {
   unknown,
 };
 
+// What a request's path refers to.
 struct Target {
   What what = What::unknown;
   ActorName actor{};

@@ -18,7 +18,7 @@ namespace {
 struct Method {
   std::string_view name;
   What what;
-  std::string_view verb, word;  // the HTTP method, and the path segment after the actor's id
+  std::string_view verb, path_segment;  // the HTTP method, and the path segment after the actor's id
   Reply reply = Reply::empty;
 };
 
@@ -71,7 +71,7 @@ Result<Rpc, Error> add_arguments(Rpc rpc, protozero::pbf_reader message) {
       rpc.body = text_of(message);
     } else if (message.tag() == 5) {
       std::string_view name, value;  // one item of a map of strings
-      read_fields(part_of(message), name, value);
+      read_fields(nested_message_of(message), name, value);
       bytes += name.size() + value.size();
       if (bytes > limits::head_bytes / 2 || rpc.headers.size() == limits::fields / 2)
         return malformed_request("the metadata is limited to " + std::to_string(limits::fields / 2) +
@@ -87,7 +87,7 @@ Result<Rpc, Error> add_arguments(Rpc rpc, protozero::pbf_reader message) {
   return rpc;
 }
 
-Result<Rpc, Error> translate(const Method& method, std::string_view message) {
+Result<Rpc, Error> translate_to_http(const Method& method, std::string_view message) {
   Rpc rpc{.method = method.verb, .target = {.what = method.what}, .reply = method.reply};
   if (method.what == What::metadata) return rpc;
   const protozero::pbf_reader reader = reader_of(message);
@@ -98,7 +98,7 @@ Result<Rpc, Error> translate(const Method& method, std::string_view message) {
     name.clear();  // in a transaction, field 3 holds the operations, not a name
   else if (name.empty())
     return malformed_request("the message has no method, key or name");
-  rpc.path = target_of(actor, method.word, name);
+  rpc.path = target_of(actor, method.path_segment, name);
   if (rpc.path.size() > limits::request_line_bytes)
     return malformed_request("the type, id and name are limited to " +
                              std::to_string(limits::request_line_bytes) + " bytes as a path");
@@ -129,7 +129,7 @@ Result<Rpc, Error> read_rpc(std::string_view name, std::string_view message) {
   const Method* const method = find_method(name);
   assert(method != nullptr);
   try {
-    return translate(*method, message);
+    return translate_to_http(*method, message);
   } catch (const protozero::exception& error) {
     return malformed_request(std::string("the message is malformed: ") + error.what());
   }

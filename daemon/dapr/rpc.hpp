@@ -44,6 +44,7 @@ struct Rpc {
 inline constexpr std::size_t prefix_bytes = 5;
 // Strips the prefix. Errors: 501 if the message is compressed, 400 unless `bytes` is exactly one message.
 [[nodiscard]] Result<std::string_view, Error> unframe(std::string_view bytes);
+// Adds the length prefix to a gRPC message.
 [[nodiscard]] std::string frame(std::string_view message);
 
 [[nodiscard]] std::string data_message(std::string_view data);  // a message with bytes in field 1

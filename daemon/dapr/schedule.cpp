@@ -13,45 +13,45 @@ namespace {
 
 using std::chrono::nanoseconds;
 
-constexpr nanoseconds longest = std::chrono::hours(24 * 365 * 100);
+constexpr nanoseconds longest_duration = std::chrono::hours(24 * 365 * 100);
 constexpr int months_max = 12 * 100;
 
 // Consumes a decimal number. Returns its whole part and its fraction in billionths (nine digits are used).
 std::optional<std::pair<std::int64_t, std::int64_t>> take_number(std::string_view& text) {
-  std::int64_t whole = 0, part = 0, unit = 1'000'000'000;
+  std::int64_t whole = 0, fraction = 0, unit = 1'000'000'000;
   const auto end = text.data() + text.size();
   const auto read = std::from_chars(text.data(), end, whole);
   const bool has_whole = read.ptr != text.data();
   if (has_whole && (read.ec != std::errc() || whole < 0 || text.front() == '-')) return std::nullopt;
   text.remove_prefix(static_cast<std::size_t>(read.ptr - text.data()));
   if (text.empty() || (text.front() != '.' && text.front() != ','))
-    return has_whole ? std::optional(std::pair(whole, part)) : std::nullopt;
+    return has_whole ? std::optional(std::pair(whole, fraction)) : std::nullopt;
   text.remove_prefix(1);
   const std::size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
   if (digits == 0 && !has_whole) return std::nullopt;
-  for (const char c : text.substr(0, digits)) part += (c - '0') * (unit /= 10);
+  for (const char c : text.substr(0, digits)) fraction += (c - '0') * (unit /= 10);
   text.remove_prefix(digits);
-  return std::pair(whole, part);
+  return std::pair(whole, fraction);
 }
 
-// Adds `number` times `unit` to `sum`. Returns false if the sum would exceed `longest`.
-bool add(nanoseconds& sum, std::pair<std::int64_t, std::int64_t> number, nanoseconds unit) {
-  if (number.first > longest / unit) return false;
+// Adds `number` times `unit` to `sum`. Returns false if the sum would exceed `longest_duration`.
+bool add_units(nanoseconds& sum, std::pair<std::int64_t, std::int64_t> number, nanoseconds unit) {
+  if (number.first > longest_duration / unit) return false;
   // number.second is in billionths. Units of a second or more are divided first, to avoid a 64-bit overflow.
-  const nanoseconds part = unit >= std::chrono::seconds(1)
-                               ? nanoseconds(number.second) * (unit / std::chrono::seconds(1))
-                               : nanoseconds(number.second * unit.count() / 1'000'000'000);
-  sum += number.first * unit + part;
-  return sum <= longest;
+  const nanoseconds fraction = unit >= std::chrono::seconds(1)
+                                   ? nanoseconds(number.second) * (unit / std::chrono::seconds(1))
+                                   : nanoseconds(number.second * unit.count() / 1'000'000'000);
+  sum += number.first * unit + fraction;
+  return sum <= longest_duration;
 }
 
 // Parses an ISO 8601 duration, such as P1Y2M3W4DT5H6M7.5S.
-std::optional<Step> iso_duration(std::string_view text) {
+std::optional<Step> parse_iso_duration(std::string_view text) {
   text.remove_prefix(1);
   Step step;
   nanoseconds sum{};
   std::string_view units = "YMWD";  // the units that may still follow
-  bool in_time = false, any = false;
+  bool in_time = false, has_any_unit = false;
   while (!text.empty()) {
     if (!in_time && text.front() == 'T') {
       in_time = true;
@@ -66,7 +66,7 @@ std::optional<Step> iso_duration(std::string_view text) {
     const char unit = text.front();
     units.remove_prefix(place + 1);
     text.remove_prefix(1);
-    any = true;
+    has_any_unit = true;
     if (!in_time && (unit == 'Y' || unit == 'M')) {
       if (number->second != 0 || number->first > months_max) return std::nullopt;
       step.months += static_cast<int>(number->first) * (unit == 'Y' ? 12 : 1);
@@ -78,10 +78,10 @@ std::optional<Step> iso_duration(std::string_view text) {
                                : unit == 'H' ? nanoseconds(std::chrono::hours(1))
                                : unit == 'M' ? nanoseconds(std::chrono::minutes(1))
                                              : nanoseconds(std::chrono::seconds(1));
-    if (!add(sum, *number, length)) return std::nullopt;
+    if (!add_units(sum, *number, length)) return std::nullopt;
   }
   step.time = std::chrono::ceil<Millis>(sum);
-  return any ? std::optional(step) : std::nullopt;
+  return has_any_unit ? std::optional(step) : std::nullopt;
 }
 
 struct Period {
@@ -135,8 +135,8 @@ WallTime operator+(WallTime time, const Step& step) {
 
 Result<Step, std::string> parse_step(std::string_view text) {
   if (text.starts_with('P')) {
-    if (const auto step = iso_duration(text)) return *step;
-  } else if (const auto time = parse_duration(text); !text.empty() && time && *time <= longest) {
+    if (const auto step = parse_iso_duration(text)) return *step;
+  } else if (const auto time = parse_duration(text); !text.empty() && time && *time <= longest_duration) {
     return Step{0, *time};
   }
   return quote(text) + " is not a duration such as 1.5s or PT1S, or is longer than 100 years";

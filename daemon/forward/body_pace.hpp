@@ -15,26 +15,27 @@ namespace ringside::forward {
 class BodyPace {
  public:
   // Restarts all time measurements. Bytes that have already arrived still count.
-  void start(Instant now) { started_at_ = moved_at_ = paced_at_ = now; }
+  void start(Instant now) { started_at_ = last_progress_at_ = last_milestone_at_ = now; }
 
+  // Records that `bytes` more bytes of the body have arrived.
   void arrived(Instant now, std::size_t bytes) {
-    moved_at_ = now;
-    if (bytes_ % limits::stall_bytes + bytes >= limits::stall_bytes) paced_at_ = now;
+    last_progress_at_ = now;
+    if (bytes_ % limits::stall_bytes + bytes >= limits::stall_bytes) last_milestone_at_ = now;
     bytes_ += bytes;
   }
 
   // Records that the next hop applied backpressure from the arrival of the last bytes until `now`.
   void delayed_until(Instant now) {
-    const Duration waited = now - std::exchange(moved_at_, now);
+    const Duration waited = now - std::exchange(last_progress_at_, now);
     started_at_ += waited;
-    paced_at_ += waited;
+    last_milestone_at_ += waited;
   }
 
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
   // Returns how long the client has been silent although it was free to send.
-  [[nodiscard]] Duration pause(Instant now) const { return now - moved_at_; }
+  [[nodiscard]] Duration pause(Instant now) const { return now - last_progress_at_; }
   // Returns when the body begins to count as stalled. Sending fast earlier does not postpone this time.
-  [[nodiscard]] Instant stalled_at() const { return paced_at_ + limits::stall_time; }
+  [[nodiscard]] Instant stalled_at() const { return last_milestone_at_ + limits::stall_time; }
 
   // Whether `grace` has elapsed and the client's average rate is below limits::body_bytes_a_second.
   [[nodiscard]] bool is_too_slow(Instant now, Duration grace) const {
@@ -46,8 +47,8 @@ class BodyPace {
  private:
   std::uint64_t bytes_ = 0;
   Instant started_at_{};
-  Instant moved_at_{};  // when bytes last arrived, or backpressure last ended
-  Instant paced_at_{};  // when the body last reached a multiple of limits::stall_bytes
+  Instant last_progress_at_{};   // when bytes last arrived, or backpressure last ended
+  Instant last_milestone_at_{};  // when the body last reached a multiple of limits::stall_bytes
 };
 
 }  // namespace ringside::forward

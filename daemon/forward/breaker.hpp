@@ -27,26 +27,27 @@ struct BreakerPolicy {
 
 class Breaker {
  public:
+  // Send directly, send through a third member, keep the request waiting, or fail it at once.
   enum class Verdict : std::uint8_t { send, detour, hold, refuse };
 
   // Decides what to do with one request. `can_detour` says that a third member could relay the request. If an
   // open breaker returns `send`, this request is the probe.
   [[nodiscard]] Verdict ask(Instant now, const BreakerPolicy& policy, bool can_detour) noexcept {
-    used_at_ = now;
+    last_used_at_ = now;
     if (!open_) return Verdict::send;
     if (now >= probe_at_) {
       probe_at_ = now + policy.open;
       return Verdict::send;
     }
-    if (can_detour && now >= failed_at_ + policy.detour) return Verdict::detour;
-    return now < failed_at_ + policy.hold ? Verdict::hold : Verdict::refuse;
+    if (can_detour && now >= first_failure_at_ + policy.detour) return Verdict::detour;
+    return now < first_failure_at_ + policy.hold ? Verdict::hold : Verdict::refuse;
   }
 
   // Records a failure, and returns true if that opened the breaker. Failures while the breaker is open, such
   // as those of requests that were already in flight, have no effect.
   bool fail(Instant now, const BreakerPolicy& policy) noexcept {
-    used_at_ = now;
-    if (failures_ == 0) failed_at_ = now;
+    last_used_at_ = now;
+    if (failures_ == 0) first_failure_at_ = now;
     if (open_ || policy.failures == 0 || ++failures_ < policy.failures) return false;
     open_ = true;
     probe_at_ = now + policy.open;
@@ -56,7 +57,7 @@ class Breaker {
   void end_pause() noexcept { probe_at_ = {}; }  // makes the next request a probe
 
   [[nodiscard]] Instant stale_at(const BreakerPolicy& policy) const noexcept {
-    return used_at_ + policy.idle;
+    return last_used_at_ + policy.idle;
   }
   [[nodiscard]] bool open() const noexcept { return open_; }
   [[nodiscard]] Instant probe_at() const noexcept { return probe_at_; }  // next probe's time, if open()
@@ -64,9 +65,9 @@ class Breaker {
  private:
   bool open_ = false;
   int failures_ = 0;
-  Instant failed_at_{};  // time of the first of the consecutive failures
+  Instant first_failure_at_{};  // time of the first of the consecutive failures
   Instant probe_at_{};
-  Instant used_at_{};
+  Instant last_used_at_{};
 };
 
 }  // namespace ringside::forward

@@ -38,7 +38,7 @@ class HotKeys {
 
   // Counts one request. `hash` must cover the whole key, because a slot stores only the key's first bytes.
   void count(std::string_view key, std::uint64_t hash) {
-    if (++counted_ >= halved_after) halve();
+    if (++counted_ >= halved_after) halve_counts();
     for (std::size_t i = 0; i < hashes_.size(); ++i)
       if (hashes_[i] == hash && slots_[i].count > 0 && holds_key(slots_[i], key)) {
         ++slots_[i].count;
@@ -67,7 +67,7 @@ class HotKeys {
     return slot.bytes == key.size() && slot.shown() == key.substr(0, slot.first.size());
   }
 
-  void halve() {
+  void halve_counts() {
     counted_ /= 2;
     for (Slot& slot : slots_) {
       slot.count /= 2;

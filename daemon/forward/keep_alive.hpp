@@ -45,54 +45,56 @@ class KeepAlive {
   // unblock it. The timeout doubles each time in a row that we do so, which quickly distinguishes slow
   // requests from blocked ones.
   [[nodiscard]] Duration unblock_timeout() const noexcept {
-    const int times = std::max(blocked_, needless_);
-    return std::min<Duration>((limits::app_unblock_time + 4 * usual_) * (1 << times),
+    const int streak = std::max(blocked_streak_, needless_close_streak_);
+    return std::min<Duration>((limits::app_unblock_time + 4 * usual_response_time_) * (1 << streak),
                               limits::app_unblock_time_max);
   }
 
   // Returns the number of the current trial. A trial tests whether closing an idle connection unblocks a new
   // one. Requests that wait during the same trial count only once, because a single short stall of the app
   // delays them all.
-  [[nodiscard]] int trial() const noexcept { return blocked_; }
+  [[nodiscard]] int trial() const noexcept { return blocked_streak_; }
 
   // Records a response on a reused connection. `took` is the time to the first byte, if it was measured.
   void served(std::optional<Duration> took) noexcept {
-    closed_ = 0;
-    if (took) usual_ += (*took - usual_) / 4;
+    closed_streak_ = 0;
+    if (took) usual_response_time_ += (*took - usual_response_time_) / 4;
   }
 
   // Records that the app closed a reused connection during a request. Returns true to pause reuse.
-  [[nodiscard]] bool found_closed() noexcept { return once_more(closed_, closed_in_a_row); }
+  [[nodiscard]] bool found_closed() noexcept { return extend_streak(closed_streak_, closed_streak_limit); }
 
   // Records a response on a new connection while other connections were idle. `waited` is the time since an
   // idle connection was closed to unblock the request, or nullopt if none was closed. `trial` is the value
   // that trial() had when the request began to wait. Returns true to pause reuse.
   [[nodiscard]] bool served_on_new_connection(std::optional<Duration> waited, int trial) noexcept {
-    if (waited && *waited <= limits::app_unblock_time / 2 + 2 * usual_) {
-      needless_ = 0;
-      return trial == blocked_ && once_more(blocked_, blocked_in_a_row);
+    if (waited && *waited <= limits::app_unblock_time / 2 + 2 * usual_response_time_) {
+      needless_close_streak_ = 0;
+      return trial == blocked_streak_ && extend_streak(blocked_streak_, blocked_streak_limit);
     }
-    blocked_ = 0;
-    if (waited) needless_ = std::min(needless_ + 1, needless_max);
+    blocked_streak_ = 0;
+    if (waited) needless_close_streak_ = std::min(needless_close_streak_ + 1, needless_close_streak_max);
     return false;
   }
 
  private:
-  static constexpr int closed_in_a_row = 3;
-  static constexpr int blocked_in_a_row = 5;  // the fifth trial waits at least 160 ms, ruling out chance
-  static constexpr int needless_max = 3;
+  static constexpr int closed_streak_limit = 3;
+  static constexpr int blocked_streak_limit = 5;  // the fifth trial waits at least 160 ms, ruling out chance
+  static constexpr int needless_close_streak_max = 3;
 
-  // Counts an event in `times`. Returns true if the event has now occurred at least `in_a_row` times.
-  static bool once_more(int& times, int in_a_row) noexcept {
-    if (times + 1 == in_a_row) return true;
-    ++times;
+  // Counts an event in `streak`. Returns true if the event has now occurred at least `limit` times.
+  static bool extend_streak(int& streak, int limit) noexcept {
+    if (streak + 1 == limit) return true;
+    ++streak;
     return false;
   }
 
-  Duration usual_{};  // typical time to the first response byte on reused connections
-  int closed_ = 0;    // consecutive times that the app closed a reused connection during a request
-  int blocked_ = 0;   // consecutive times that a new connection was served only after closing an idle one
-  int needless_ = 0;  // consecutive times that closing an idle connection did not unblock a new one
+  Duration usual_response_time_{};  // typical time to the first response byte on reused connections
+  int closed_streak_ = 0;  // consecutive times that the app closed a reused connection during a request
+  int blocked_streak_ =
+      0;  // consecutive times that a new connection was served only after closing an idle one
+  int needless_close_streak_ =
+      0;  // consecutive times that closing an idle connection did not unblock a new one
 };
 
 }  // namespace ringside::forward

@@ -17,16 +17,17 @@ class PastRings {
  public:
   // Records a ring that has just been replaced. Only the newest limits::past_rings rings are kept.
   void note(Instant now, ring::SnapshotPtr replaced) {
-    while (!rings_.empty() && (rings_.front().until <= now || rings_.size() >= limits::past_rings))
+    while (!rings_.empty() && (rings_.front().expires_at <= now || rings_.size() >= limits::past_rings))
       rings_.pop_front();
     rings_.push_back({std::move(replaced), now + limits::owned_lately});
   }
   // Drops all recorded rings. Called while the app is down, because it cannot serve its former keys then.
   void forget() { rings_.clear(); }
 
+  // Whether the member at `address` owned `key` in any of the remembered rings.
   [[nodiscard]] bool owned(Instant now, std::string_view key, std::string_view address) const {
-    for (const Past& past : rings_) {
-      if (past.until <= now) continue;
+    for (const PastRing& past : rings_) {
+      if (past.expires_at <= now) continue;
       const auto id = past.ring->owner(key);
       if (id && past.ring->server(*id).address == address) return true;
     }
@@ -34,11 +35,11 @@ class PastRings {
   }
 
  private:
-  struct Past {
+  struct PastRing {
     ring::SnapshotPtr ring;
-    Instant until;
+    Instant expires_at;
   };
-  std::deque<Past> rings_;  // the oldest first
+  std::deque<PastRing> rings_;  // the oldest first
 };
 
 }  // namespace ringside::forward

@@ -16,8 +16,8 @@ class Pulse {
   [[nodiscard]] bool on_tick() noexcept {
     switch (state_) {
       case State::heard: state_ = State::quiet; return false;
-      case State::quiet: state_ = State::asked; return true;
-      case State::asked: state_ = State::silent; return false;
+      case State::quiet: state_ = State::probed; return true;
+      case State::probed: state_ = State::silent; return false;
       case State::silent: return false;
     }
     return false;
@@ -26,15 +26,17 @@ class Pulse {
   // Requests a probe without waiting for on_tick(). Returns true if the caller must send the probe, and false
   // if one is already outstanding.
   [[nodiscard]] bool probe_now() noexcept {
-    if (state_ >= State::asked) return false;
-    state_ = State::asked;
+    if (state_ >= State::probed) return false;
+    state_ = State::probed;
     return true;
   }
 
   [[nodiscard]] bool silent() const noexcept { return state_ == State::silent; }
 
  private:
-  enum class State : std::uint8_t { heard, quiet, asked, silent };
+  // Input arrived in this interval, none has arrived yet, a probe is outstanding, or the probe went
+  // unanswered.
+  enum class State : std::uint8_t { heard, quiet, probed, silent };
   State state_ = State::heard;
 };
 

@@ -21,7 +21,7 @@ constexpr std::uint32_t set_of(std::initializer_list<Event> events) {
 }
 
 // The set of events that each state allows, in the order of Request::State.
-constexpr std::array<std::uint32_t, 11> allowed{
+constexpr std::array<std::uint32_t, 11> allowed_events{
     set_of({Event::start}),
     set_of({Event::ring_changed, Event::body_arrived, Event::timeout, Event::ended, Event::cut}),
     set_of({Event::app_is_back, Event::key_moved, Event::body_arrived, Event::timeout, Event::ended,
@@ -47,8 +47,8 @@ static_assert(event_count <= 32);
 }  // namespace
 
 bool Request::allows(Event event) const {
-  static_assert(std::variant_size_v<State> == allowed.size());
-  return (allowed[state_.index()] >> static_cast<unsigned>(event) & 1U) != 0;
+  static_assert(std::variant_size_v<State> == allowed_events.size());
+  return (allowed_events[state_.index()] >> static_cast<unsigned>(event) & 1U) != 0;
 }
 
 void Request::renew(const Policy& policy, const Subject& subject, std::string_view self_address,
@@ -58,33 +58,33 @@ void Request::renew(const Policy& policy, const Subject& subject, std::string_vi
   times_ = times;
   awaits_continue_ = awaits_continue;
   has_client_ = true;
-  sent_again_ = false;
+  was_resent_ = false;
 }
 
 Action Request::start(const Facts& facts) {
   RINGSIDE_ASSERT(allows(Event::start));
-  return follow(routing_.start(facts.now, facts.cluster));
+  return apply_step(routing_.start(facts.now, facts.cluster));
 }
 
 // Applies a decision of Routing.
-Action Request::follow(const Step& step) {
+Action Request::apply_step(const Step& step) {
   if (const auto* attempt = std::get_if<SendToPeer>(&step)) {
-    enter(Attempting{}, deadline());
+    enter_state(Attempting{}, deadline());
     return *attempt;
   }
   if (const auto* local = std::get_if<SendToApp>(&step)) {
-    enter(Attempting{}, deadline());
+    enter_state(Attempting{}, deadline());
     return *local;
   }
   if (const auto* wait = std::get_if<Wait>(&step)) {
-    enter(AwaitingOwner{}, wait->until);
+    enter_state(AwaitingOwner{}, wait->until);
     return *wait;
   }
   return give_up(std::get<GiveUp>(step).why);
 }
 
 Action Request::give_up(Failure why) {
-  enter(Idle{}, never);
+  enter_state(Idle{}, never);
   return GiveUp{why, routing_.executed_maybe()};
 }
 
@@ -92,7 +92,7 @@ Action Request::give_up(Failure why) {
 
 Action Request::ring_changed(const Facts& facts) {
   RINGSIDE_ASSERT(allows(Event::ring_changed));
-  return follow(routing_.on_wake(facts.now, facts.cluster));
+  return apply_step(routing_.on_wake(facts.now, facts.cluster));
 }
 
 // Returns when to stop waiting. That is just before the deadline, so that the error still reaches the sender
@@ -104,32 +104,32 @@ Instant Request::wait_deadline(Instant now) const {
 Action Request::app_restarts(const Facts& facts) {
   RINGSIDE_ASSERT(allows(Event::app_restarts) && at_app());
   if (owner_is_other(facts)) return failed(facts, Outcome::not_executed);
-  enter(AwaitingApp{}, wait_deadline(facts.now));
+  enter_state(AwaitingApp{}, wait_deadline(facts.now));
   return AwaitApp{};
 }
 
 Action Request::app_is_back(Instant now) {
   RINGSIDE_ASSERT(allows(Event::app_is_back));
-  enter(Attempting{}, std::max(now, deadline()));
+  enter_state(Attempting{}, std::max(now, deadline()));
   return Proceed{Proceed::From::limits};
 }
 
 Action Request::key_moved(const Facts& facts) {
   RINGSIDE_ASSERT(allows(Event::key_moved));
-  return follow(routing_.on_failure(facts.now, Outcome::not_executed, facts.replayable, facts.cluster));
+  return apply_step(routing_.on_failure(facts.now, Outcome::not_executed, facts.replayable, facts.cluster));
 }
 
 void Request::slots_taken(Instant until) {
   RINGSIDE_ASSERT(allows(Event::slots_taken) && at_app());
-  enter(AwaitingSlot{}, std::min(deadline(), until));
+  enter_state(AwaitingSlot{}, std::min(deadline(), until));
 }
 
 // Continues after a wait. Routes the request again if its key has moved to another member meanwhile, because
 // the app must get only requests for this node's keys.
 Action Request::proceed(const Facts& facts, Proceed::From from) {
   if (!routing_.is_ours(facts.cluster))
-    return follow(routing_.on_failure(facts.now, Outcome::not_executed, facts.replayable, facts.cluster));
-  enter(Attempting{}, deadline());
+    return apply_step(routing_.on_failure(facts.now, Outcome::not_executed, facts.replayable, facts.cluster));
+  enter_state(Attempting{}, deadline());
   return Proceed{from};
 }
 
@@ -140,8 +140,8 @@ Action Request::slot_free(const Facts& facts) {
 
 void Request::body_awaited(Instant now) {
   RINGSIDE_ASSERT(allows(Event::body_awaited) && at_app());
-  enter(AwaitingBody{now},
-        std::min<Instant>(times_.limited ? deadline() : never, now + limits::queued_grace));
+  enter_state(AwaitingBody{now},
+              std::min<Instant>(times_.limited ? deadline() : never, now + limits::queued_grace));
 }
 
 Action Request::body_ready(const Facts& facts) {
@@ -165,7 +165,7 @@ Action Request::body_timeout(Instant now) {
 void Request::key_awaited(Instant now) {
   RINGSIDE_ASSERT(allows(Event::key_awaited) && at_app());
   const Instant until = wait_deadline(now);
-  enter(AwaitingKey{until}, std::min<Instant>(until, now + limits::queued_grace));
+  enter_state(AwaitingKey{until}, std::min<Instant>(until, now + limits::queued_grace));
 }
 
 Action Request::key_timeout(Instant now) {
@@ -188,16 +188,16 @@ Action Request::limit_reached(const Facts& facts) {
 
 void Request::fault_injected(Instant until, bool lost) {
   RINGSIDE_ASSERT(allows(Event::fault_injected) && !at_app());
-  enter(Delayed{lost}, std::min(deadline(), until));
+  enter_state(Delayed{lost}, std::min(deadline(), until));
 }
 
 // --- an attempt
 
 bool Request::body_arrived(Instant now) {
   RINGSIDE_ASSERT(allows(Event::body_arrived));
-  const bool tell = std::exchange(awaits_continue_, false) && accepted();
+  const bool must_send_continue = std::exchange(awaits_continue_, false) && accepted();
   renew_deadline(now);
-  return tell;
+  return must_send_continue;
 }
 
 void Request::renew_deadline(Instant now) {
@@ -221,7 +221,7 @@ Action Request::failed(const Facts& facts, Outcome outcome) {
     if (outcome == Outcome::maybe_executed || outcome == Outcome::outdated) routing_.may_have_run();
     return give_up(Failure::maybe_executed);
   }
-  return follow(routing_.on_failure(facts.now, outcome, facts.replayable, facts.cluster));
+  return apply_step(routing_.on_failure(facts.now, outcome, facts.replayable, facts.cluster));
 }
 
 Action Request::restart_at_new_owner(const Facts& facts) {
@@ -240,23 +240,23 @@ Action Request::app_unreachable(const Facts& facts, bool busy, bool may_wait) {
   }
   if (owner_is_other(facts) && facts.replayable) return failed(facts, Outcome::not_executed);
   if (!may_wait) return give_up(Failure::app_down);
-  enter(AwaitingApp{}, wait_deadline(facts.now));
+  enter_state(AwaitingApp{}, wait_deadline(facts.now));
   return AwaitApp{};
 }
 
 Action Request::app_refused(const Facts& facts) {
   RINGSIDE_ASSERT(allows(Event::app_refused) && at_app());
-  if (!has_client_ || !facts.replayable || std::exchange(sent_again_, true))
+  if (!has_client_ || !facts.replayable || std::exchange(was_resent_, true))
     return give_up(Failure::app_refused);
-  enter(Attempting{}, deadline());  // the new attempt is not accepted yet
+  enter_state(Attempting{}, deadline());  // the new attempt is not accepted yet
   return Proceed{Proceed::From::limits};
 }
 
 // Resends the request at once, without using the retry budget. The app has not failed: it may close a
 // connection that it considers idle at any time (RFC 9112 9.5).
 Action Request::stale_connection() {
-  RINGSIDE_ASSERT(allows(Event::stale_connection) && at_app() && !sent_again_);
-  sent_again_ = true;
+  RINGSIDE_ASSERT(allows(Event::stale_connection) && at_app() && !was_resent_);
+  was_resent_ = true;
   routing_.may_have_run();
   return has_client_ ? Proceed{Proceed::From::connection} : give_up(Failure::maybe_executed);
 }
@@ -272,12 +272,12 @@ void Request::client_left(Instant until) {
 
 void Request::response_waits() {
   RINGSIDE_ASSERT(allows(Event::response_waits) && at_app());
-  enter(AwaitingStore{}, deadline());
+  enter_state(AwaitingStore{}, deadline());
 }
 
 void Request::response_settled() {
   RINGSIDE_ASSERT(allows(Event::response_settled));
-  enter(Attempting{true}, deadline());
+  enter_state(Attempting{true}, deadline());
 }
 
 std::optional<Outcome> Request::outcome_for_hung_app(const Facts& facts, bool read, bool sent) const {
@@ -301,15 +301,15 @@ void Request::response_began(Instant now, bool endless) {
   RINGSIDE_ASSERT(allows(Event::response_began));
   Replying reply;
   begin_flow(reply, now, endless);
-  enter(reply,
-        times_.idle == Duration::zero() ? deadline() : std::min<Instant>(reply.stream_at, now + times_.idle));
+  enter_state(reply, times_.idle == Duration::zero() ? deadline()
+                                                     : std::min<Instant>(reply.stream_at, now + times_.idle));
 }
 
 void Request::upgraded(Instant now) {
   RINGSIDE_ASSERT(allows(Event::upgraded));
   Tunnel tunnel;
   begin_flow(tunnel, now, true);
-  enter(tunnel, std::min<Instant>(tunnel.stream_at, now + times_.idle));
+  enter_state(tunnel, std::min<Instant>(tunnel.stream_at, now + times_.idle));
 }
 
 const Flow* Request::flow() const {
@@ -317,14 +317,14 @@ const Flow* Request::flow() const {
   return std::get_if<Tunnel>(&state_);
 }
 
-Flow& Request::own_flow() {
+Flow& Request::mutable_flow() {
   return const_cast<Flow&>(*flow());
 }
 
 // The timer of an endless response is stopped while the client is caught up, so a new piece must restart it.
 bool Request::piece_passed(Instant now, std::size_t bytes) {
   RINGSIDE_ASSERT(allows(Event::piece_passed));
-  Flow& flow = own_flow();
+  Flow& flow = mutable_flow();
   if (!flow.endless) {
     flow.moved_at = now;
     return false;
@@ -341,7 +341,7 @@ bool Request::piece_passed(Instant now, std::size_t bytes) {
 
 void Request::client_read(Instant now) {
   RINGSIDE_ASSERT(has_response());
-  own_flow().moved_at = now;
+  mutable_flow().moved_at = now;
 }
 
 // The time at which the response is aborted as idle.
@@ -360,7 +360,7 @@ Instant Request::idle_at(Flow& flow, Instant now, std::size_t backlog) {
 }
 
 Action Request::flow_timeout(Instant now, std::size_t backlog) {
-  Flow& flow = own_flow();
+  Flow& flow = mutable_flow();
   const Instant idle_at = this->idle_at(flow, now, backlog);
   if (now >= idle_at) return Abort{};
   if (!flow.is_stream && now >= flow.stream_at) return BecomeStream{};
@@ -372,7 +372,7 @@ Action Request::flow_timeout(Instant now, std::size_t backlog) {
 // `accepted` says whether the response fit within the limit on streams. If it did not, it still counts as a
 // request in flight, and BecomeStream is returned again later.
 void Request::became_stream(Instant now, bool accepted, std::size_t backlog) {
-  Flow& flow = own_flow();
+  Flow& flow = mutable_flow();
   flow.is_stream = accepted;
   if (!accepted) flow.stream_at = now + limits::stream_grace;
   (void)flow_timeout(now, backlog);
@@ -395,7 +395,7 @@ void Request::close_tunnel(Instant hang_up_at) {
 
 Action Request::timeout(const Facts& facts, const Progress& progress) {
   RINGSIDE_ASSERT(allows(Event::timeout));
-  if (is<AwaitingOwner>()) return follow(routing_.on_wake(facts.now, facts.cluster));
+  if (is<AwaitingOwner>()) return apply_step(routing_.on_wake(facts.now, facts.cluster));
   if (is<AwaitingApp>()) return give_up(Failure::app_not_back);
   if (is<AwaitingSlot>()) return give_up(Failure::no_slot);
   if (is<AwaitingBody>()) return body_timeout(facts.now);
@@ -407,7 +407,7 @@ Action Request::timeout(const Facts& facts, const Progress& progress) {
   if (const auto* delayed = std::get_if<Delayed>(&state_)) {
     if (facts.now >= deadline()) return give_up(Failure::delayed);
     const bool lost = delayed->lost;
-    enter(Attempting{}, deadline());
+    enter_state(Attempting{}, deadline());
     return Deliver{lost};
   }
   if (is<Attempting>()) return attempt_timeout(facts, progress);
@@ -442,7 +442,7 @@ Action Request::cut() {
 }
 
 void Request::ended() {
-  enter(Idle{}, never);
+  enter_state(Idle{}, never);
 }
 
 bool Request::accepted() const {

@@ -139,6 +139,7 @@ using Action = std::variant<Nothing, SendToPeer, SendToApp, Wait, AwaitApp, Proc
 
 // --- the information that the shell passes with an event
 
+// The current time, and what this node knows about the cluster and the request's body.
 struct Facts {
   Instant now;
   Cluster cluster{};
@@ -238,7 +239,7 @@ class Request {
   [[nodiscard]] bool awaits_continue() const { return awaits_continue_; }
 
   // Whether the current attempt is a retry. A retry must not reuse a keep-alive HTTP/1 connection to the app.
-  [[nodiscard]] bool was_sent_before() const { return sent_again_ || routing_.attempts() > 1; }
+  [[nodiscard]] bool was_sent_before() const { return was_resent_ || routing_.attempts() > 1; }
 
   // Whether the event is valid in the present state. The functions that report events assert this.
   [[nodiscard]] bool allows(Event) const;
@@ -248,26 +249,28 @@ class Request {
                              Delayed, Attempting, AwaitingStore, Replying, Tunnel>;
 
   // Applies a decision of Routing.
-  Action follow(const Step&);
+  Action apply_step(const Step&);
   // Whether the attempt is for this node's app although another member owns the key and could serve it. Such
   // a request must not wait for the app, because no later ring change would end the wait.
   [[nodiscard]] bool owner_is_other(const Facts& facts) const {
     return routing_.preferred() || routing_.substitutes() || !routing_.is_ours(facts.cluster);
   }
   Action give_up(Failure);
-  Action proceed(const Facts&, Proceed::From);
+  Action proceed(const Facts&, Proceed::From);  // continues after a wait, or reroutes if the key has moved
+  // These handle timeout() in AwaitingBody, AwaitingKey, Attempting, and Replying or Tunnel.
   Action body_timeout(Instant now);
   Action key_timeout(Instant now);
   Action attempt_timeout(const Facts&, const Progress&);
   Action flow_timeout(Instant now, std::size_t backlog);
-  void enter(State state, Instant wake_at) {
+  void enter_state(State state, Instant wake_at) {
     state_ = state;
     wake_at_ = wake_at;
   }
   void begin_flow(Flow&, Instant now, bool endless);
-  [[nodiscard]] Flow& own_flow();
+  [[nodiscard]] Flow& mutable_flow();
+  // When the response is aborted as idle.
   [[nodiscard]] Instant idle_at(Flow&, Instant now, std::size_t backlog);
-  [[nodiscard]] Instant wait_deadline(Instant now) const;
+  [[nodiscard]] Instant wait_deadline(Instant now) const;  // shortly before the deadline
 
   Routing routing_;
   State state_;
@@ -275,7 +278,7 @@ class Request {
   Instant wake_at_ = never;
   bool awaits_continue_ = false;
   bool has_client_ = true;
-  bool sent_again_ = false;  // app_refused() or stale_connection() has resent the request; allowed only once
+  bool was_resent_ = false;  // app_refused() or stale_connection() has resent the request; allowed only once
 };
 
 }  // namespace ringside::forward

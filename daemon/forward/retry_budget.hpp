@@ -21,7 +21,7 @@ class RetryBudget {
 
   void count_request(Instant now) noexcept {
     advance_to(now);
-    ++buckets_[index_of(second_)].requests;
+    ++buckets_[index_of(newest_second_)].requests;
     ++requests_;
   }
 
@@ -29,38 +29,40 @@ class RetryBudget {
   [[nodiscard]] bool take(Instant now) noexcept {
     advance_to(now);
     if (retries_ >= std::max(always, requests_ * percent_ / 100)) return false;
-    ++buckets_[index_of(second_)].retries;
+    ++buckets_[index_of(newest_second_)].retries;
     ++retries_;
     return true;
   }
 
  private:
-  static constexpr std::int64_t window = 10;  // number of one-second buckets, including the current one
+  static constexpr std::int64_t window_seconds =
+      10;  // number of one-second buckets, including the current one
 
   struct Bucket {
     std::uint64_t requests = 0, retries = 0;
   };
 
   static std::size_t index_of(std::int64_t second) noexcept {
-    return static_cast<std::size_t>(second % window);
+    return static_cast<std::size_t>(second % window_seconds);
   }
 
   // Drops the buckets that have left the window.
   void advance_to(Instant now) noexcept {
     const auto second = std::chrono::duration_cast<std::chrono::seconds>(now.time_since_epoch()).count();
-    if (second <= second_) return;
-    for (auto gone = std::max(second_ + 1, second - window + 1); gone <= second; ++gone) {
-      Bucket& bucket = buckets_[index_of(gone)];
+    if (second <= newest_second_) return;
+    for (auto expired = std::max(newest_second_ + 1, second - window_seconds + 1); expired <= second;
+         ++expired) {
+      Bucket& bucket = buckets_[index_of(expired)];
       requests_ -= bucket.requests;
       retries_ -= bucket.retries;
       bucket = {};
     }
-    second_ = second;
+    newest_second_ = second;
   }
 
   std::uint64_t percent_;
-  std::array<Bucket, window> buckets_{};
-  std::int64_t second_ = 0;                   // the second that the newest bucket covers
+  std::array<Bucket, window_seconds> buckets_{};
+  std::int64_t newest_second_ = 0;            // the second that the newest bucket covers
   std::uint64_t requests_ = 0, retries_ = 0;  // sums over all buckets
 };
 

@@ -167,8 +167,8 @@ class Routing {
         self_address_(self_address),
         budget_(budget),
         rng_(rng),
-        past_(past) {
-    hash_ = subject.key.empty() ? 0 : ring::fingerprint32(subject.key);
+        past_rings_(past) {
+    key_hash_ = subject.key.empty() ? 0 : ring::fingerprint32(subject.key);
   }
 
   // Resets the routing for another request and reuses its memory. This node's address may have changed.
@@ -196,8 +196,8 @@ class Routing {
   // Whether this node owned the key recently, its app is available, and the key is not pinned to another
   // member.
   [[nodiscard]] bool owned_lately(Instant now, const Cluster& cluster) const {
-    return past_ != nullptr && !cluster.app_unavailable && follows_ring() && !subject_.uses_pin &&
-           !cluster.is_holder && past_->owned(now, subject_.key, self_address_);
+    return past_rings_ != nullptr && !cluster.app_unavailable && follows_ring() && !subject_.uses_pin &&
+           !cluster.is_holder && past_rings_->owned(now, subject_.key, self_address_);
   }
 
   // Records that the current attempt may have reached the app. The attempt continues.
@@ -206,21 +206,21 @@ class Routing {
 
   [[nodiscard]] Instant deadline() const { return subject_.deadline; }
   // The last attempt was for this node's app.
-  [[nodiscard]] bool local() const { return local_; }
+  [[nodiscard]] bool local() const { return is_at_local_app_; }
   // Whether the current attempt runs here because of Place::prefer_local, although another member is owner.
-  [[nodiscard]] bool preferred() const { return preferred_; }
+  [[nodiscard]] bool preferred() const { return runs_here_by_preference_; }
   // Whether the attempt runs here although another member owns the key. That happens if this node owned the
   // key recently and the members' rings still differ.
-  [[nodiscard]] bool substitutes() const { return substitutes_; }
+  [[nodiscard]] bool substitutes() const { return runs_as_former_owner_; }
   // Whether the last attempt went to the key's pin holder rather than to its owner in the ring.
   [[nodiscard]] bool to_holder() const { return to_holder_; }
   // Whether this node owns the key, but is waiting for former owners to report whether they still use it.
   [[nodiscard]] bool awaits_handover() const { return state_ == State::no_owner && at_own_app(); }
   // The hash of the key; 0 without a key.
-  [[nodiscard]] std::uint32_t key_hash() const { return hash_; }
+  [[nodiscard]] std::uint32_t key_hash() const { return key_hash_; }
   [[nodiscard]] bool executed_maybe() const { return executed_maybe_; }
   [[nodiscard]] int attempts() const { return attempts_; }
-  [[nodiscard]] int repeats_left() const { return policy_.retries - repeats_; }
+  [[nodiscard]] int repeats_left() const { return policy_.retries - retries_used_; }
   // Whether the request has waited for a new or first owner, or was waiting at the former owner when the key
   // moved. Such requests all arrive in a burst.
   [[nodiscard]] bool has_waited() const { return has_waited_; }
@@ -243,30 +243,30 @@ class Routing {
   Step try_owner(Instant now, const Cluster&);
   Step serve_here();
   // Serves the request here in place of the owner, because this node owned the key recently.
-  Step substitute() {
-    substitutes_ = true;
+  Step serve_as_former_owner() {
+    runs_as_former_owner_ = true;
     return serve_here();
   }
-  Step to_app() {
-    local_ = true;
+  Step send_to_app() {
+    is_at_local_app_ = true;
     return SendToApp{++attempts_};
   }
-  Step to_owner() {
-    local_ = false;
+  Step send_to_owner() {
+    is_at_local_app_ = false;
     return SendToPeer{{owner_, owner_address_}, ++attempts_};
   }
   // Waits for former owners to report whether they still use the key.
-  Step wait_for_reports(Instant now);
+  Step wait_for_handover(Instant now);
   Step wait_for_owner(Instant now, Failure, const Cluster&);
-  // Handles an attempt that has certainly not reached an app. `differs`: the receiver has another ring.
-  Step refused(Instant now, bool differs, const Cluster&);
+  // Handles an attempt that has certainly not reached an app.
+  Step after_refusal(Instant now, bool receiver_ring_differs, const Cluster&);
   Step wait_to_retry_owner(Instant now, const Cluster&);
   // Routes a sticky request by its key from now on.
-  Step unstick(Instant now, const Cluster&);
+  Step fall_back_to_key(Instant now, const Cluster&);
   // Retries a request that may have run.
-  Step repeat(Instant now, Outcome, const Cluster&);
+  Step retry_after_possible_run(Instant now, Outcome, const Cluster&);
   Step back_off(Instant now, const Cluster&);
-  Step try_again(Instant now, const Cluster&);
+  Step retry_within_budget(Instant now, const Cluster&);
   Step wait(State state, Instant until) {
     state_ = state;
     has_waited_ = has_waited_ || state == State::no_owner;
@@ -286,9 +286,9 @@ class Routing {
   [[nodiscard]] bool follows_ring() const { return !subject_.here_only && subject_.named.address.empty(); }
   [[nodiscard]] bool at_own_app() const { return subject_.here_only || owner_address_ == self_address_; }
   [[nodiscard]] Instant wait_deadline() const { return subject_.deadline - margin_; }
-  [[nodiscard]] Instant refused_until(const Cluster& cluster) const {
-    return split_ || (!follows_ring() && cluster.host_address.empty())
-               ? std::min(wait_deadline(), ring_until_)
+  [[nodiscard]] Instant owner_retry_deadline(const Cluster& cluster) const {
+    return rings_differ_ || (!follows_ring() && cluster.host_address.empty())
+               ? std::min(wait_deadline(), ring_wait_ends_at_)
                : wait_deadline();
   }
 
@@ -297,27 +297,28 @@ class Routing {
   std::string_view self_address_;
   RetryBudget* budget_;
   Rng* rng_;
-  const PastRings* past_;
+  const PastRings* past_rings_;
   std::string owner_;
   std::string owner_address_;
-  std::uint32_t hash_ = 0;
+  std::uint32_t key_hash_ = 0;
   std::uint64_t ring_version_ = 0;  // the ring's version at the last lookup
   Duration margin_{};
   State state_ = State::idle;
-  Instant resume_at_ = never;   // when the delay in State::refused or State::backoff ends
-  Instant ring_until_ = never;  // when Policy::ring_wait expires; never: that wait has not begun
+  Instant resume_at_ = never;          // when the delay in State::refused or State::backoff ends
+  Instant ring_wait_ends_at_ = never;  // when Policy::ring_wait expires; never: that wait has not begun
   int attempts_ = 0;
   // Retries used so far. Only those after an attempt that may have run count.
-  int repeats_ = 0;
+  int retries_used_ = 0;
   bool executed_maybe_ = false;
   bool rerouted_ = false;
   bool has_waited_ = false;
-  bool preferred_ = false;
-  bool substitutes_ = false;
+  bool runs_here_by_preference_ = false;
+  bool runs_as_former_owner_ = false;
   bool to_holder_ = false;
-  bool local_ = false;
-  bool split_ = false;     // the last attempt was refused by a ringside whose ring differs
-  bool deferred_ = false;  // try_again() has already postponed this retry once for lack of budget
+  bool is_at_local_app_ = false;
+  bool rings_differ_ = false;  // the last attempt was refused by a ringside whose ring differs
+  bool waited_for_budget_ =
+      false;  // retry_within_budget() has already postponed this retry once for lack of budget
 };
 
 }  // namespace ringside::forward

@@ -49,10 +49,10 @@ class WriteReuse {
   // Records that a request was lost, and returns how long reuse is now paused. Further losses during that
   // pause count as the same incident, and return zero.
   [[nodiscard]] Duration lost(Instant now) noexcept {
-    Instant until = lost_until_.load();
+    Instant until = incident_ends_at_.load();
     const std::size_t before = std::min(incidents_.load(), limits::app_loss_pauses.size() - 1);
     const Duration length = limits::app_loss_pauses[before];
-    if (now < until || !lost_until_.compare_exchange_strong(until, now + length)) return {};
+    if (now < until || !incident_ends_at_.compare_exchange_strong(until, now + length)) return {};
     ++incidents_;
     pause(now + length);
     return length;
@@ -62,7 +62,7 @@ class WriteReuse {
   // differently.
   void forget() noexcept {
     trial_ends_ = never;
-    paused_until_ = lost_until_ = Instant();
+    paused_until_ = incident_ends_at_ = Instant();
     incidents_ = 0;
   }
 
@@ -74,7 +74,7 @@ class WriteReuse {
   }
 
   std::atomic<Instant> trial_ends_ = never;  // never: no trial has begun since the last pause
-  std::atomic<Instant> paused_until_{}, lost_until_{};
+  std::atomic<Instant> paused_until_{}, incident_ends_at_{};
   std::atomic<std::size_t> incidents_ = 0;
 };
 

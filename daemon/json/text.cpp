@@ -45,10 +45,10 @@ std::string_view take_value(std::string_view& rest) {
 }
 
 constexpr std::size_t escape_bytes = 6;  // \uXXXX
-constexpr unsigned high_half = 0xd800, low_half = 0xdc00;
+constexpr unsigned high_surrogate = 0xd800, low_surrogate = 0xdc00;
 
-// Returns high_half or low_half if the text begins with an escaped high or low surrogate, and some other
-// value otherwise.
+// Returns high_surrogate or low_surrogate if the text begins with an escaped high or low surrogate, and some
+// other value otherwise.
 unsigned surrogate_at(std::string_view text) {
   unsigned unit = 0;
   if (text.size() >= escape_bytes && text.starts_with("\\u"))
@@ -59,23 +59,23 @@ unsigned surrogate_at(std::string_view text) {
 }  // namespace
 
 std::optional<std::string> without_lone_surrogates(std::string_view json) {
-  std::optional<std::string> mended;
+  std::optional<std::string> repaired;
   for (auto at = json.find('\\'); at != json.npos; at = json.find('\\', at + 2)) {
     const unsigned half = surrogate_at(json.substr(at));
-    if (half == high_half && surrogate_at(json.substr(at + escape_bytes)) == low_half)
+    if (half == high_surrogate && surrogate_at(json.substr(at + escape_bytes)) == low_surrogate)
       at += escape_bytes;
-    else if (half == high_half || half == low_half)
-      (mended ? *mended : mended.emplace(json)).replace(at, escape_bytes, "\\ufffd");
+    else if (half == high_surrogate || half == low_surrogate)
+      (repaired ? *repaired : repaired.emplace(json)).replace(at, escape_bytes, "\\ufffd");
   }
-  return mended;
+  return repaired;
 }
 
 // Rejects byte order marks and NULs up front, because nlohmann/json would skip the mark and ignore everything
 // after a NUL.
 bool is_valid(std::string_view json) {
   if (json.starts_with('\xef') || json.find('\0') != json.npos) return false;
-  const auto mended = without_lone_surrogates(json);
-  return nlohmann::ordered_json::accept(mended ? std::string_view(*mended) : json);
+  const auto repaired = without_lone_surrogates(json);
+  return nlohmann::ordered_json::accept(repaired ? std::string_view(*repaired) : json);
 }
 
 std::string in_ascii(std::string_view json) {
@@ -95,10 +95,10 @@ std::string in_ascii(std::string_view json) {
 }
 
 std::optional<Members> members_of(std::string_view json) {
-  return is_valid(json) ? members_of_part(json) : std::nullopt;
+  return is_valid(json) ? members_of_validated(json) : std::nullopt;
 }
 
-std::optional<Members> members_of_part(std::string_view json) {
+std::optional<Members> members_of_validated(std::string_view json) {
   assert(json.empty() || is_valid(json));
   auto rest = inside_of(json, '{');
   if (!rest) return std::nullopt;
@@ -111,10 +111,10 @@ std::optional<Members> members_of_part(std::string_view json) {
 }
 
 std::optional<std::vector<std::string_view>> elements_of(std::string_view json) {
-  return is_valid(json) ? elements_of_part(json) : std::nullopt;
+  return is_valid(json) ? elements_of_validated(json) : std::nullopt;
 }
 
-std::optional<std::vector<std::string_view>> elements_of_part(std::string_view json) {
+std::optional<std::vector<std::string_view>> elements_of_validated(std::string_view json) {
   auto rest = inside_of(json, '[');
   if (!rest) return std::nullopt;
   std::vector<std::string_view> elements;
@@ -132,8 +132,8 @@ std::string_view member(const Members& members, std::string_view name) {
 std::optional<std::string> string_of(std::string_view json) {
   if (!json.starts_with('"')) return std::nullopt;
   if (json.size() >= 2 && json.find('\\') == json.npos) return std::string(json.substr(1, json.size() - 2));
-  const auto mended = without_lone_surrogates(json);
-  auto text = nlohmann::ordered_json::parse(mended ? std::string_view(*mended) : json, nullptr, false);
+  const auto repaired = without_lone_surrogates(json);
+  auto text = nlohmann::ordered_json::parse(repaired ? std::string_view(*repaired) : json, nullptr, false);
   if (!text.is_string()) return std::nullopt;
   return std::move(text.get_ref<std::string&>());
 }

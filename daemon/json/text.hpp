@@ -24,11 +24,12 @@ namespace ringside::json {
 using Members = std::vector<std::pair<std::string, std::string_view>>;
 [[nodiscard]] std::optional<Members> members_of(std::string_view json);
 // Like members_of(), but skips validation. `json` must be a result of member() or elements_of().
-[[nodiscard]] std::optional<Members> members_of_part(std::string_view json);
+[[nodiscard]] std::optional<Members> members_of_validated(std::string_view json);
 
 // Returns views of an array's elements. nullopt: not a JSON array.
 [[nodiscard]] std::optional<std::vector<std::string_view>> elements_of(std::string_view json);
-[[nodiscard]] std::optional<std::vector<std::string_view>> elements_of_part(std::string_view json);
+// Like elements_of(), but skips validation. `json` must be a value inside an already validated text.
+[[nodiscard]] std::optional<std::vector<std::string_view>> elements_of_validated(std::string_view json);
 
 // Returns the value of the last JSON member called `name`, ignoring case as Go does. Returns "" if there is
 // none.

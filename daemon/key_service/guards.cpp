@@ -12,7 +12,7 @@ namespace ringside::keys {
 AccessGuards::AccessGuards(net::WriteBatch& batch, KeyService& service, std::size_t worker)
     : batch_(batch), service_(service), worker_(worker) {
   service.connect(worker, [this](std::vector<Event> events) {
-    batch_.post([this, events = std::move(events)]() mutable { take(std::move(events)); });
+    batch_.post([this, events = std::move(events)]() mutable { dispatch_events(std::move(events)); });
   });
 }
 
@@ -26,12 +26,12 @@ void AccessGuards::in_shard(std::size_t shard, const auto& use) {
 void AccessGuards::flush() {
   if (wakeups_.events.empty()) return service_.wake_store(wakeups_);
   service_.send_events(wakeups_, worker_);
-  take(std::exchange(wakeups_.events, {}));
+  dispatch_events(std::exchange(wakeups_.events, {}));
   batch_.flush(*this);
 }
 
 // A request may end while its event is in flight, so check that the guard is still waiting.
-void AccessGuards::take(std::vector<Event> events) {
+void AccessGuards::dispatch_events(std::vector<Event> events) {
   for (Event& event : events) {
     const auto found = waiting_.find(id_of(event).value);
     if (found == waiting_.end()) continue;
@@ -76,7 +76,7 @@ Begun AccessGuard::acquire(std::string_view key, Access access, bool reread, Sta
   access.ownership =
       is_unsure ? 0
                 : std::max(owned_since_, all_.cache_valid_since_) + *epoch;  // neither term ever decreases
-  const AccessId id = access.id = KeyService::access_id(all_.worker_, ++all_.last_);
+  const AccessId id = access.id = KeyService::access_id(all_.worker_, ++all_.last_access_number_);
   key_ = key;
   shard_ = service.shard_of(hash);
 
@@ -89,7 +89,7 @@ Begun AccessGuard::acquire(std::string_view key, Access access, bool reread, Sta
 
 void AccessGuard::inherit(const AccessGuard& running) {
   RINGSIDE_ASSERT(!is_active() && running.is_active());
-  access_ = KeyService::access_id(all_.worker_, ++all_.last_);
+  access_ = KeyService::access_id(all_.worker_, ++all_.last_access_number_);
   key_ = running.key_;
   shard_ = running.shard_;
   all_.in_shard(shard_, [&](Table& table) { table.add_successor(key_, running.access_, access_); });
@@ -97,7 +97,7 @@ void AccessGuard::inherit(const AccessGuard& running) {
 
 void AccessGuard::watch(std::string_view key, Table::IsAwaited is_awaited) {
   RINGSIDE_ASSERT(!is_active());
-  access_ = KeyService::access_id(all_.worker_, ++all_.last_);
+  access_ = KeyService::access_id(all_.worker_, ++all_.last_access_number_);
   key_ = key;
   shard_ = all_.service_.shard_of(ring::fingerprint32(key));
   all_.in_shard(shard_, [&](Table& table) { table.watch(key_, std::move(is_awaited), access_); });
@@ -191,30 +191,30 @@ void TransactionGuard::release() {
 
 bool PinGuard::acquire(std::string_view key, ownership::PinUse use,
                        const std::function<bool(ownership::Pin&)>& may_enter) {
-  RINGSIDE_ASSERT(!use_);
+  RINGSIDE_ASSERT(!pin_use_);
   key_ = key;
   service_.use_pin(key, [&](ownership::Pin& pin) {
     if (!may_enter(pin)) return;
     const Instant now = Clock::now();
     pin.enter(use, now);
     was_provisional_ = pin.holder(now).is_provisional;
-    use_ = use;
+    pin_use_ = use;
   });
-  return use_.has_value();
+  return pin_use_.has_value();
 }
 
 void PinGuard::accept(Millis idle) {
-  if (!use_ || use_ == ownership::PinUse::visit || std::exchange(is_accepted_, true)) return;
-  idle_ = idle;
+  if (!pin_use_ || pin_use_ == ownership::PinUse::visit || std::exchange(is_accepted_, true)) return;
+  idle_timeout_ = idle;
   if (was_provisional_) service_.use_pin(key_, &ownership::Pin::accept);
 }
 
 void PinGuard::release() {
-  if (!std::exchange(use_, std::nullopt)) return;
+  if (!std::exchange(pin_use_, std::nullopt)) return;
   // Read the clock before use_pin() does, so that the table sees a pin with an idle time of 0s as expired and
   // removes it at once.
-  service_.use_pin(key_, [this, now = Clock::now()](ownership::Pin& pin) { pin.leave(idle_, now); });
-  idle_.reset();
+  service_.use_pin(key_, [this, now = Clock::now()](ownership::Pin& pin) { pin.leave(idle_timeout_, now); });
+  idle_timeout_.reset();
   is_accepted_ = false;
 }
 

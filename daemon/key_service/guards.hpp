@@ -22,13 +22,15 @@ class AccessGuards final : net::Flushable {
  public:
   AccessGuards(net::WriteBatch&, KeyService&, std::size_t worker);
 
-  // Call with the `ownership` and `cache_valid_since` of each new api::View. Together they decide which cached rows
-  // are valid.
+  // Call with the `ownership` and `cache_valid_since` of each new api::View (snapshot of the cluster).
+  // Together they decide which cached rows are valid.
   void set_ownership(ring::OwnershipHistoryPtr ownership, std::int64_t cache_valid_since) {
     ownership_ = std::move(ownership);
     cache_valid_since_ = cache_valid_since;
   }
   void ring_changed();  // notifies the waiting guards, oldest first
+  // Issues the ids by which retries of this worker's API calls are deduplicated. A slot carries one call at a
+  // time.
   [[nodiscard]] CallSlots& call_slots() { return call_slots_; }
 
  private:
@@ -36,14 +38,14 @@ class AccessGuards final : net::Flushable {
   friend class TransactionGuard;
 
   void in_shard(std::size_t shard, const auto& use);  // locks the shard; defers wakeups to flush()
-  void flush() override;
-  void take(std::vector<Event>);  // passes each event to the guard that waits for it
+  void flush() override;  // sends the deferred wakeups at the end of the event loop iteration
+  void dispatch_events(std::vector<Event>);  // passes each event to the guard that waits for it
 
   net::WriteBatch& batch_;
   KeyService& service_;
   std::size_t worker_;
   Wakeups wakeups_;
-  std::uint64_t last_ = 0;  // the sequence number of the latest AccessId
+  std::uint64_t last_access_number_ = 0;  // the sequence number of the latest AccessId
   ring::OwnershipHistoryPtr ownership_ = std::make_shared<const ring::OwnershipHistory>();
   std::int64_t cache_valid_since_ = 0;
   boost::unordered_flat_map<std::uint64_t, AccessGuard*> waiting_;  // by AccessId
@@ -151,19 +153,19 @@ class PinGuard {
   // existing pin, because the app may have served it. All three do nothing after accept(), or for a request
   // that doesn't renew the pin (PinUse::visit).
   void accept(Millis idle);
-  void await_response() { set_idle(Millis::zero()); }
-  void refuse() { set_idle(std::nullopt); }
+  void await_response() { set_idle_timeout(Millis::zero()); }
+  void refuse() { set_idle_timeout(std::nullopt); }
   void release();
-  [[nodiscard]] std::optional<ownership::PinUse> use() const { return use_; }  // nullopt: not acquired
+  [[nodiscard]] std::optional<ownership::PinUse> use() const { return pin_use_; }  // nullopt: not acquired
 
  private:
-  void set_idle(std::optional<Millis> idle) {
-    if (use_ && use_ != ownership::PinUse::visit && !is_accepted_) idle_ = idle;
+  void set_idle_timeout(std::optional<Millis> idle) {
+    if (pin_use_ && pin_use_ != ownership::PinUse::visit && !is_accepted_) idle_timeout_ = idle;
   }
 
   KeyService& service_;
-  std::optional<ownership::PinUse> use_;
-  std::optional<Millis> idle_;  // for Pin::leave()
+  std::optional<ownership::PinUse> pin_use_;
+  std::optional<Millis> idle_timeout_;  // for Pin::leave()
   bool is_accepted_ = false;
   bool was_provisional_ = false;  // whether the pin was provisional at acquire()
   std::string key_;

@@ -19,16 +19,16 @@ void PendingShards::add(ShardSet shards) {
   if (shards == 0 || (shards_.load() & shards) == shards || shards_.fetch_or(shards) != 0) return;
   // Taking the lock prevents a lost wakeup: the store thread is then waiting, or has yet to check `shards_`.
   std::unique_lock(mutex_).unlock();
-  changed_.notify_one();
+  has_work_.notify_one();
 }
 
 ShardSet PendingShards::take(Instant until) {
   std::unique_lock lock(mutex_);
   const auto has_work = [this] { return shards_ != 0; };
   if (until == never)
-    changed_.wait(lock, has_work);
+    has_work_.wait(lock, has_work);
   else
-    changed_.wait_until(lock, until, has_work);
+    has_work_.wait_until(lock, until, has_work);
   return shards_.exchange(0);
 }
 
@@ -64,25 +64,26 @@ void KeyService::unlock(std::size_t index, Wakeups& wakeups) {
   if (writers != 0) wakeups.writes |= ShardSet{1} << index;
   wakeups.readers |= readers;
   wakeups.writers |= writers;
-  publish(shard.counts, table.counts());
-  if (table.has_releases() && with_releases_.fetch_or(ShardSet{1} << index) == 0) on_release_();
-  bool is_sooner = false;
+  publish_counts(shard.counts, table.counts());
+  if (table.has_releases() && shards_with_releases_.fetch_or(ShardSet{1} << index) == 0) on_release_();
+  bool has_earlier_timer = false;
   for (const Lane lane : lanes) {
     const Instant due = table.next_due(lane);
     if (due == shard.due.of(lane).load()) continue;
     shard.due.of(lane) = due;
-    if (due >= armed_.of(lane).load()) continue;
-    armed_.of(lane) = Instant::min();  // no further call of sooner_ until the scheduler calls next_due()
-    is_sooner = true;
+    if (due >= scheduler_wakes_at_.of(lane).load()) continue;
+    scheduler_wakes_at_.of(lane) =
+        Instant::min();  // no further call of on_earlier_timer_ until the scheduler calls next_due()
+    has_earlier_timer = true;
   }
   shard.mutex.unlock();
 
-  if (!is_sooner) return;
+  if (!has_earlier_timer) return;
   const std::lock_guard lock(mutex_);
-  if (sooner_) sooner_();
+  if (on_earlier_timer_) on_earlier_timer_();
 }
 
-void KeyService::publish(Table::Counts& before, const Table::Counts& now) {
+void KeyService::publish_counts(Table::Counts& before, const Table::Counts& now) {
   const auto add = [](obs::Gauge& gauge, std::size_t from, std::size_t to) {
     if (from != to) gauge.add_shared(static_cast<std::int64_t>(to - from));
   };
@@ -91,7 +92,7 @@ void KeyService::publish(Table::Counts& before, const Table::Counts& now) {
   add(metrics_.unstored, before.unstored, now.unstored);
   add(metrics_.held, before.held, now.held);
   add(metrics_.placed, before.placed, now.placed);
-  if (now.granted != before.granted) granted_ += now.granted - before.granted;
+  if (now.granted != before.granted) unconfirmed_grants_ += now.granted - before.granted;
   before = now;
 }
 
@@ -127,22 +128,22 @@ void KeyService::in_shards(ShardSet set, const std::function<void(Table&, std::s
   ScopedWakeups wakeups{{}, *this};
   const ShardSet from_first = all_shards << first % shards_.size();
   set &= all_shards >> (8 * sizeof(ShardSet) - shards_.size());
-  for (ShardSet part : {set & from_first, set & ~from_first})
-    for (; part != 0; part &= part - 1) {
-      const auto shard = static_cast<std::size_t>(std::countr_zero(part));
+  for (ShardSet subset : {set & from_first, set & ~from_first})
+    for (; subset != 0; subset &= subset - 1) {
+      const auto shard = static_cast<std::size_t>(std::countr_zero(subset));
       in_shard(shard, wakeups, [&](Table& table) { use(table, shard); });
     }
 }
 
 // Visits a few keys per shard, then unlocks it and moves on, so that no thread waits long for a lock.
 void KeyService::scan(Table::List list, const std::function<void(Table&, Key&)>& visit) {
-  std::vector<std::optional<std::size_t>> left(shards_.size());
+  std::vector<std::optional<std::size_t>> remaining(shards_.size());
   for (ShardSet unfinished = all_shards; unfinished != 0;)
     in_shards(std::exchange(unfinished, 0), [&](Table& table, std::size_t shard) {
-      const std::size_t all = left[shard].value_or(table.size(list)),
+      const std::size_t all = remaining[shard].value_or(table.size(list)),
                         count = std::min(all, limits::keys_scanned);
       table.scan(list, count, [&](Key& key) { visit(table, key); });
-      left[shard] = all - count;
+      remaining[shard] = all - count;
       if (count < all) unfinished |= ShardSet{1} << shard;
     });
 }
@@ -150,20 +151,21 @@ void KeyService::scan(Table::List list, const std::function<void(Table&, Key&)>&
 // --- workers
 
 Now KeyService::now() const {
-  const Duration lead = clock_lead_;
-  if (lead == Duration::min()) return net::now();
+  const Duration offset = store_clock_offset_;
+  if (offset == Duration::min()) return net::now();
   const Instant steady = Clock::now();
-  return {steady, WallTime(std::chrono::floor<Millis>(steady.time_since_epoch() + lead))};
+  return {steady, WallTime(std::chrono::floor<Millis>(steady.time_since_epoch() + offset))};
 }
 
 // Adjusts the offset only as far as the measurement proves necessary, so that network jitter doesn't move the
 // clock.
 void KeyService::set_clock(std::chrono::sys_time<Duration> time, Instant asked, Instant answered) {
-  Duration lead = clock_lead_;
-  if (lead == Duration::min())
-    lead = std::chrono::system_clock::now().time_since_epoch() - Clock::now().time_since_epoch();
-  const Duration shown = time.time_since_epoch();
-  clock_lead_ = std::clamp(lead, shown - answered.time_since_epoch(), shown - asked.time_since_epoch());
+  Duration offset = store_clock_offset_;
+  if (offset == Duration::min())
+    offset = std::chrono::system_clock::now().time_since_epoch() - Clock::now().time_since_epoch();
+  const Duration store_time = time.time_since_epoch();
+  store_clock_offset_ =
+      std::clamp(offset, store_time - answered.time_since_epoch(), store_time - asked.time_since_epoch());
 }
 
 Transaction::State KeyService::with_turn(std::uint64_t transaction_id,
@@ -264,24 +266,24 @@ std::vector<ownership::HeldBy> KeyService::take_claims(const std::vector<ownersh
     if (!claim.has_answered) silent.push_back(claim.member);
   const ownership::ClaimRound round{asked, silent};
 
-  std::vector<ownership::HeldBy> losers(1);
+  std::vector<ownership::HeldBy> losing_claims(1);
   for (const ownership::HeldBy& claim : claims) {
-    losers.push_back({claim.member, {}});
+    losing_claims.push_back({claim.member, {}});
     for (const std::string& key : claim.keys) {
       ownership::Pin::Verdict verdict{};
       use_pin(key, [&](ownership::Pin& pin) { verdict = pin.claim(claim, round, Clock::now()); });
-      if (verdict == ownership::Pin::Verdict::loses) losers.back().keys.push_back(key);
-      if (verdict == ownership::Pin::Verdict::displaces_this_node) losers.front().keys.push_back(key);
+      if (verdict == ownership::Pin::Verdict::loses) losing_claims.back().keys.push_back(key);
+      if (verdict == ownership::Pin::Verdict::displaces_this_node) losing_claims.front().keys.push_back(key);
     }
   }
   scan_pins([&round](const std::string&, ownership::Pin& pin) { pin.end_round(round); });
-  std::erase_if(losers, [](const ownership::HeldBy& each) { return each.keys.empty(); });
-  return losers;
+  std::erase_if(losing_claims, [](const ownership::HeldBy& each) { return each.keys.empty(); });
+  return losing_claims;
 }
 
 std::vector<ownership::Release> KeyService::take_releases() {
   std::vector<ownership::Release> all;
-  in_shards(with_releases_.exchange(0), [&all](Table& table, std::size_t) {
+  in_shards(shards_with_releases_.exchange(0), [&all](Table& table, std::size_t) {
     std::ranges::move(table.take_releases(), std::back_inserter(all));
   });
   return all;
@@ -289,14 +291,14 @@ std::vector<ownership::Release> KeyService::take_releases() {
 
 void KeyService::await_release(std::string_view key, const std::string& former_owner) {
   with_key(key, [&](Table& table) {
-    if (table.former_owner_of(key).empty()) ++awaited_;
+    if (table.former_owner_of(key).empty()) ++awaited_release_count_;
     table.await_release(key, former_owner);
   });
 }
 
 void KeyService::take_over(const ownership::Release& release) {
   with_key(release.key, [&](Table& table) { table.take_over(release, now()); });
-  --awaited_;
+  --awaited_release_count_;
 }
 
 std::string KeyService::former_owner_of(std::string_view key) {
@@ -311,11 +313,11 @@ bool KeyService::is_in_use(std::string_view key) {
 
 void KeyService::on_sooner(std::function<void()> sooner) {
   const std::lock_guard lock(mutex_);
-  sooner_ = std::move(sooner);
+  on_earlier_timer_ = std::move(sooner);
 }
 
 // Reads each shard's due time only once, because other threads may change it between two reads.
-std::pair<Instant, std::size_t> KeyService::earliest(Lane lane) const {
+std::pair<Instant, std::size_t> KeyService::earliest_timer(Lane lane) const {
   std::pair<Instant, std::size_t> found{never, 0};
   std::size_t index = 0;
   for (const auto& shard : shards_) {
@@ -325,17 +327,18 @@ std::pair<Instant, std::size_t> KeyService::earliest(Lane lane) const {
   return found;
 }
 
-// Resets `armed_` first: if another thread sets a timer that earliest() misses, that thread calls sooner_.
+// Resets `scheduler_wakes_at_` first: if another thread sets a timer that earliest_timer() misses, that
+// thread calls on_earlier_timer_.
 Instant KeyService::next_due(Lane lane) {
-  armed_.of(lane) = never;
-  const Instant next = earliest(lane).first;
-  armed_.of(lane) = next;
+  scheduler_wakes_at_.of(lane) = never;
+  const Instant next = earliest_timer(lane).first;
+  scheduler_wakes_at_.of(lane) = next;
   return next;
 }
 
 std::optional<FiredTimer> KeyService::take_due(Lane lane, Now now) {
   for (;;) {
-    const auto [at, shard] = earliest(lane);
+    const auto [at, shard] = earliest_timer(lane);
     if (at > now.steady) return std::nullopt;
     if (auto due = in_shard(shard, [&](Table& table) { return table.fire(lane, now); })) return due;
   }

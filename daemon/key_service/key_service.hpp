@@ -40,7 +40,7 @@ class PendingShards {
  private:
   std::atomic<ShardSet> shards_ = 0;
   std::mutex mutex_;
-  std::condition_variable changed_;
+  std::condition_variable has_work_;
 };
 
 // Collects the events for workers, and the work for the store's threads, that the tables have produced. The
@@ -72,6 +72,7 @@ class KeyService {
   [[nodiscard]] std::span<StorePoll* const> store_polls() const { return store_polls_; }
 
   const std::uint64_t process;  // random; identifies this run of the member
+  // Whether requests have to take turns on their keys.
   [[nodiscard]] bool gives_turns() const { return gives_turns_; }
   [[nodiscard]] std::size_t shards() const { return shards_.size(); }
   [[nodiscard]] std::size_t shard_of(std::uint32_t hash) const { return hash % shards_.size(); }
@@ -107,9 +108,10 @@ class KeyService {
   // no effect.
   [[nodiscard]] Now now() const;
   // Sets the callback that gets a worker's events, on any thread. Call before that worker's first access.
-  void connect(std::size_t worker, std::function<void(std::vector<Event>)> take) {
-    workers_[worker] = std::move(take);
+  void connect(std::size_t worker, std::function<void(std::vector<Event>)> on_events) {
+    workers_[worker] = std::move(on_events);
   }
+  // Combines a worker's index and its own sequence number into a unique id.
   [[nodiscard]] static AccessId access_id(std::size_t worker, std::uint64_t number) {
     return {(std::uint64_t{worker} << worker_shift) | number};
   }
@@ -124,7 +126,9 @@ class KeyService {
 
   // Returns the chains of requests that a call queued for `key` waits for (keys/deadlock.hpp).
   [[nodiscard]] WaitPaths waits_for(const std::string& key);
+  // What the calls of this request wait for.
   [[nodiscard]] WaitPaths waits_of(std::uint64_t transaction_id) const;
+  // Records what one call of the request `caller` waits for. Empty paths: it no longer waits.
   void set_waits(std::uint64_t caller, std::uint64_t call, WaitPaths);
 
   // --- pinned keys (ownership/pin.hpp)
@@ -133,13 +137,14 @@ class KeyService {
   [[nodiscard]] ring::Slices slices_with_pins();
   // Returns the member that the key is pinned to, if any.
   [[nodiscard]] ownership::Holder holder(std::string_view key, ownership::PinUse, Instant now);
+  // Calls `use` with the key's pin, under the shard's lock.
   void use_pin(std::string_view key, const std::function<void(ownership::Pin&)>& use);
   // Like scan(), but visits the pins of the keys that sort after `after`. Control thread only.
   void scan_pins(const ownership::Pins::Visit&, const std::string& after = {});
   // Whether the limit on pinned keys is reached, so that no new key may be pinned.
   [[nodiscard]] bool is_full() const { return metrics_.placed.value() >= limits::placed_keys; }
   // Whether this member, as an owner, may assign another pin to a different member.
-  [[nodiscard]] bool may_grant() const { return granted_ < limits::granted_keys; }
+  [[nodiscard]] bool may_grant() const { return unconfirmed_grants_ < limits::granted_keys; }
   SharedLoads loads;
 
   // --- handover, on the control thread (ownership/handover.hpp)
@@ -163,7 +168,7 @@ class KeyService {
   [[nodiscard]] std::string former_owner_of(std::string_view key);
   [[nodiscard]] bool is_in_use(std::string_view key);
   // If false, former_owner_of() is empty for every key.
-  [[nodiscard]] bool awaits_releases() const { return awaited_ != 0; }
+  [[nodiscard]] bool awaits_releases() const { return awaited_release_count_ != 0; }
 
   // --- timers, for the node's only scheduler
 
@@ -172,18 +177,19 @@ class KeyService {
   [[nodiscard]] Instant next_due(Lane);
   [[nodiscard]] std::optional<FiredTimer> take_due(Lane, Now);  // earliest due timer of all shards, if any
   // Like next_due(), but doesn't arm the on_sooner() callback.
-  [[nodiscard]] Instant peek_due(Lane lane) const { return earliest(lane).first; }
+  [[nodiscard]] Instant peek_due(Lane lane) const { return earliest_timer(lane).first; }
 
   // --- the store's threads
 
   StoreStatus store;
   MemberLease member_lease;
-  std::array<PendingShards, most_servers> to_read, to_write;  // by ServerId
+  // The shards that have reads or writes for each server, by ServerId.
+  std::array<PendingShards, most_servers> to_read, to_write;
   // Reports that the store's clock read `time` at some moment between `asked` and `answered`.
   void set_clock(std::chrono::sys_time<Duration> time, Instant asked, Instant answered);
 
  private:
-  static constexpr int worker_shift = 48;
+  static constexpr int worker_shift = 48;  // the bits of an AccessId above this hold the worker's index
 
   struct alignas(64) Shard {  // aligned to avoid false sharing
     Shard(const Settings& settings, StoreStatus& status, std::uint64_t seed)
@@ -210,31 +216,32 @@ class KeyService {
     ~ScopedUnlock() { service.unlock(shard, wakeups); }
   };
 
-  void unlock(std::size_t shard, Wakeups&);
+  void unlock(std::size_t shard, Wakeups&);  // also collects the table's wakeups, counts and timers
   // Updates the totals with a shard's new counts.
-  void publish(Table::Counts& before, const Table::Counts& now);
-  [[nodiscard]] std::pair<Instant, std::size_t> earliest(Lane) const;  // the next due time and its shard
+  void publish_counts(Table::Counts& before, const Table::Counts& now);
+  // The next due time and its shard.
+  [[nodiscard]] std::pair<Instant, std::size_t> earliest_timer(Lane) const;
 
   const bool gives_turns_;
   obs::StateMetrics& metrics_;
   std::vector<PartType*> part_types_;
   std::vector<StorePoll*> store_polls_;
   std::vector<std::unique_ptr<Shard>> shards_;
-  std::vector<std::function<void(std::vector<Event>)>> workers_;
-  std::deque<SharedTransactionTable> transaction_tables_;  // by worker
+  std::vector<std::function<void(std::vector<Event>)>> workers_;  // each worker's callback for events
+  std::deque<SharedTransactionTable> transaction_tables_;         // by worker
   std::atomic<bool> has_pins_ = false;
-  std::atomic<std::size_t> awaited_ = 0;  // keys that await their release
-  std::atomic<ShardSet> with_releases_ = 0;
+  std::atomic<std::size_t> awaited_release_count_ = 0;  // keys that await their release
+  std::atomic<ShardSet> shards_with_releases_ = 0;
   std::function<void()> on_release_ = [] {};
   // The store's clock minus the steady clock, or Duration::min() while that is unknown.
-  std::atomic<Duration> clock_lead_ = Duration::min();
-  std::atomic<std::size_t> granted_ = 0;  // pins assigned to other members and not yet confirmed
+  std::atomic<Duration> store_clock_offset_ = Duration::min();
+  std::atomic<std::size_t> unconfirmed_grants_ = 0;  // pins assigned to other members and not yet confirmed
   // When the scheduler next checks for due timers.
-  PerLane<std::atomic<Instant>> armed_{{never, never, never, never}};
+  PerLane<std::atomic<Instant>> scheduler_wakes_at_{{never, never, never, never}};
 
   mutable std::mutex mutex_;  // guards the next two fields, which requests rarely need
   CallWaits call_waits_;
-  std::function<void()> sooner_;  // the callback of on_sooner()
+  std::function<void()> on_earlier_timer_;  // the callback of on_sooner()
 };
 
 }  // namespace ringside::keys

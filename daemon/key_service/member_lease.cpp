@@ -30,17 +30,17 @@ store::Answer<ownership::Renewal> run_round(store::Store& store, const ownership
 
 }  // namespace
 
-void MemberLease::open(std::string id, std::function<void()> on_news) {
+void MemberLease::open(std::string id, std::function<void()> on_rows_read) {
   const std::lock_guard lock(mutex_);
   arbiter_.emplace(std::move(id));
-  on_news_ = std::move(on_news);
+  on_rows_read_ = std::move(on_rows_read);
   is_open_ = true;
-  publish();
+  publish_permit();
 }
 
 void MemberLease::mute() {
   const std::lock_guard lock(mutex_);
-  on_news_ = nullptr;
+  on_rows_read_ = nullptr;
 }
 
 void MemberLease::close() {
@@ -53,15 +53,15 @@ void MemberLease::use(const std::function<void(ownership::LeaseArbiter&)>& use) 
   std::unique_lock lock(mutex_);
   const Instant before = next_round_;
   use(*arbiter_);
-  publish();
+  publish_permit();
   const bool is_sooner = next_round() < before;
   lock.unlock();
-  if (is_sooner && sooner_) sooner_();
+  if (is_sooner && on_earlier_round_) on_earlier_round_();
 }
 
 // epoch_ is written before trusts_until_, and cache_epoch() reads them in the opposite order. So a worker
 // never trusts rows from an earlier epoch.
-void MemberLease::publish() {
+void MemberLease::publish_permit() {
   permit_ = arbiter_->permit();
   epoch_ = permit_.epoch;
   trusts_until_ = permit_.trusts_until;
@@ -88,9 +88,9 @@ std::optional<store::Failure> MemberLease::renew(store::Store& store) {
     arbiter_->end_round(Clock::now(), round, *renewal, rows);
   else
     arbiter_->on_failure(false);
-  publish();
+  publish_permit();
   is_in_round_ = false;
-  if (round.reads && on_news_) on_news_();
+  if (round.reads && on_rows_read_) on_rows_read_();
   return renewal ? std::nullopt : std::optional(renewal.error());
 }
 
@@ -98,7 +98,7 @@ void MemberLease::on_store_down() {
   const std::lock_guard lock(mutex_);
   if (!arbiter_) return;
   arbiter_->on_failure(true);
-  publish();
+  publish_permit();
 }
 
 // If the store is failing, we exit without removing our row. The next member that reads the row will remove
@@ -116,22 +116,22 @@ bool MemberLease::may_confirm(ServerId server) const {
   return !is_open_ || now < permit_.confirms_until || (server != 0 && now < permit_.quiet_until);
 }
 
-bool MemberLease::await(const auto& is_over, const std::function<void()>& meanwhile) {
+bool MemberLease::wait_until_true(const auto& is_done, const std::function<void()>& while_waiting) {
   for (const Instant end = Clock::now() + limits::member_lease_max_wait; Clock::now() < end;) {
     std::unique_lock lock(mutex_);
-    if (changed_.wait_for(lock, limits::member_watch, is_over)) return true;
+    if (changed_.wait_for(lock, limits::member_watch, is_done)) return true;
     lock.unlock();
-    meanwhile();
+    while_waiting();
   }
   return false;
 }
 
-void MemberLease::await_before_write(ServerId server, const std::function<void()>& meanwhile) {
-  await([&] { return may_confirm(server) || arbiter_->is_failing(); }, meanwhile);
+void MemberLease::await_before_write(ServerId server, const std::function<void()>& while_waiting) {
+  wait_until_true([&] { return may_confirm(server) || arbiter_->is_failing(); }, while_waiting);
 }
 
-bool MemberLease::await_confirmation(ServerId server, const std::function<void()>& meanwhile) {
-  return await([&] { return may_confirm(server); }, meanwhile);
+bool MemberLease::await_confirmation(ServerId server, const std::function<void()>& while_waiting) {
+  return wait_until_true([&] { return may_confirm(server); }, while_waiting);
 }
 
 }  // namespace ringside::keys

@@ -28,10 +28,10 @@ class MemberLease {
  public:
   // --- the control thread
 
-  // `on_news` is called on any thread after a round that read the other members' rows. It must not call this
-  // object.
-  void open(std::string id, std::function<void()> on_news);
-  void mute();  // stops further calls of `on_news`
+  // `on_rows_read` is called on any thread after a round that read the other members' rows. It must not call
+  // this object.
+  void open(std::string id, std::function<void()> on_rows_read);
+  void mute();  // stops further calls of `on_rows_read`
   // Calls the function with the arbiter, under the lock.
   void use(const std::function<void(ownership::LeaseArbiter&)>&);
 
@@ -52,7 +52,7 @@ class MemberLease {
   // --- the store's threads
 
   // Sets the callback that runs when next_round() moves earlier. Call before open().
-  void on_sooner(std::function<void()> sooner) { sooner_ = std::move(sooner); }
+  void on_sooner(std::function<void()> callback) { on_earlier_round_ = std::move(callback); }
   [[nodiscard]] Instant next_round() const { return is_in_round_ ? never : next_round_.load(); }
   // Runs a round if one is due and no other is in progress.
   [[nodiscard]] std::optional<store::Failure> renew(store::Store&);
@@ -61,27 +61,28 @@ class MemberLease {
   void resign(store::Store&);  // removes this member's row; call after its last write
 
   // Both wait until changes may be confirmed, for at most limits::member_lease_max_wait. await_before_write()
-  // returns early if the store is failing, so that the write itself reports the failure. `meanwhile` is
+  // returns early if the store is failing, so that the write itself reports the failure. `while_waiting` is
   // called as often as a round can become due, because the waiting thread may be the only one that can run
   // the round.
-  void await_before_write(ServerId, const std::function<void()>& meanwhile);
-  [[nodiscard]] bool await_confirmation(ServerId, const std::function<void()>& meanwhile);
+  void await_before_write(ServerId, const std::function<void()>& while_waiting);
+  // Returns false if changes still may not be confirmed.
+  [[nodiscard]] bool await_confirmation(ServerId, const std::function<void()>& while_waiting);
 
  private:
-  void publish();  // copies the arbiter's decisions to the fields that other threads read
-  bool await(const auto& is_over, const std::function<void()>& meanwhile);
-  [[nodiscard]] bool may_confirm(ServerId) const;
+  void publish_permit();  // copies the arbiter's decisions to the fields that other threads read
+  bool wait_until_true(const auto& is_done, const std::function<void()>& while_waiting);  // false: timed out
+  [[nodiscard]] bool may_confirm(ServerId) const;  // whether clients may be told that changes are stored
 
   std::atomic<Instant> trusts_until_ = never, next_round_ = never;
   std::atomic<std::int64_t> epoch_ = 0;
   std::atomic<bool> is_in_round_ = false;
-  std::function<void()> sooner_;  // the callback of on_sooner()
+  std::function<void()> on_earlier_round_;  // the callback of on_sooner()
 
   std::mutex mutex_;  // guards the rest
   std::condition_variable changed_;
   std::optional<ownership::LeaseArbiter> arbiter_;
   ownership::LeaseArbiter::Permit permit_;
-  std::function<void()> on_news_;
+  std::function<void()> on_rows_read_;
   bool is_open_ = false;
 };
 

@@ -17,8 +17,8 @@ namespace ringside::keys {
 
 // --- connections
 
-store::Answer<store::Store*> ServerThreads::store_of(Role role) {
-  auto& store = stores_[static_cast<std::size_t>(role)];
+store::Answer<store::Store*> ServerThreads::connection_of(Role role) {
+  auto& store = connections_[static_cast<std::size_t>(role)];
   if (lacks_connections()) {
     store.reset();
     const std::lock_guard lock(mutex_);
@@ -36,18 +36,18 @@ store::Answer<store::Store*> ServerThreads::store_of(Role role) {
 store::Answer<void> ServerThreads::check_if_used(Role role,
                                                  const std::function<store::Answer<void>()>& check) {
   if (id_ == 0 || service_.store.slices_of(id_).any()) return check();
-  stores_[static_cast<std::size_t>(role)].reset();
+  connections_[static_cast<std::size_t>(role)].reset();
   return {};
 }
 
 store::Answer<store::Status> ServerThreads::fetch_status(Role role) {
-  auto status = ask(role, [](store::Store& store) { return store.status(); });
+  auto status = with_connection(role, [](store::Store& store) { return store.status(); });
   service_.store.servers[id_].is_down = !status;
   return status;
 }
 
-void ServerThreads::works(Role role) {
-  const auto& store = stores_[static_cast<std::size_t>(role)];
+void ServerThreads::report_healthy(Role role) {
+  const auto& store = connections_[static_cast<std::size_t>(role)];
   shared_.health.works(id_, role, store ? store->id() : std::string());
 }
 
@@ -59,31 +59,31 @@ void ServerThreads::works(Role role) {
 Duration ServerThreads::backoff_after(Role role, const store::Failure& failure) {
   if (!failure.lacks_connections) return limits::store_pause;
   if (id_ != 0) return limits::store_check;
-  stores_[static_cast<std::size_t>(role)].reset();
+  connections_[static_cast<std::size_t>(role)].reset();
   if (std::unique_lock lock(mutex_); !lacks_connections()) {
     connect_failure_ = failure;
-    connect_at_ = Clock::now() + limits::store_check + Millis(std::random_device()() % 500);
+    reconnect_at_ = Clock::now() + limits::store_check + Millis(std::random_device()() % 500);
     lock.unlock();
     service_.to_read[id_].add(all_shards);
     service_.to_write[id_].add(all_shards);
     wake_maintainer();
   }
-  return connect_at_.load() - Clock::now();
+  return reconnect_at_.load() - Clock::now();
 }
 
 // Opens all connections up front, for two reasons. A member that can't get all of them must not become ready.
 // And if the SQLite file were deleted, a later open would create an empty store.
 store::Answer<void> ServerThreads::open() {
   for (const Role role : roles)
-    if (const auto store = store_of(role); !store) return store.error();
+    if (const auto store = connection_of(role); !store) return store.error();
   if (auto checked = check_server(); !checked) return checked;
-  for (const Role role : roles) works(role);
+  for (const Role role : roles) report_healthy(role);
   return {};
 }
 
 void ServerThreads::start() {
   for (const auto serve :
-       {&ServerThreads::serve_reads, &ServerThreads::serve_writes, &ServerThreads::maintain})
+       {&ServerThreads::serve_reads, &ServerThreads::serve_writes, &ServerThreads::run_maintenance})
     threads_.emplace_back(serve, this);
 }
 
@@ -114,7 +114,7 @@ void ServerThreads::verify_rows() {
 }
 
 void ServerThreads::resign() {
-  if (const auto& store = stores_[static_cast<std::size_t>(Role::maintainer)])
+  if (const auto& store = connections_[static_cast<std::size_t>(Role::maintainer)])
     service_.member_lease.resign(*store);
 }
 
@@ -127,52 +127,53 @@ bool ServerThreads::stops_within(Duration pause) {
 
 // Waits for changes until `idle_until`, and fills the batch. Each batch begins with a different shard, so that no
 // shard starves when batches are full. Only writer 0 retries after a failure, so that few statements can hang.
-ServerThreads::BatchParts ServerThreads::take_batch(store::Store* store, Batch& batch, bool is_last,
-                                                    Instant idle_until) {
-  const std::lock_guard lock(next_writer_);
+ServerThreads::BatchShares ServerThreads::take_batch(store::Store* store, Batch& batch, bool is_final_batch,
+                                                     Instant idle_until) {
+  const std::lock_guard lock(next_writer_mutex_);
   const ServerStatus& status = service_.store.servers[id_];
   const auto is_failing = [&status] { return status.writes_fail_since.load() != never; };
-  if (needs_extra_writers()) std::this_thread::sleep_until(last_begun_ + interval_.load());
+  if (needs_extra_writers()) std::this_thread::sleep_until(last_batch_begun_ + batch_interval_.load());
   // When stopping, check every shard, because a worker may have stopped before adding its shards to
   // `to_write`.
   ShardSet shards = stopping_ || is_failing()
                         ? all_shards
                         : service_.to_write[id_].take(std::min(status.retry_at.load(), idle_until));
-  if (shards != 0) service_.member_lease.await_before_write(id_, [&] { renew_if_late(store, batch.writer); });
+  if (shards != 0)
+    service_.member_lease.await_before_write(id_, [&] { renew_lease_if_late(store, batch.writer); });
   if (batch.writer != 0 && is_failing())
     service_.to_write[id_].add(std::exchange(shards, 0));
-  else if (!is_last)
+  else if (!is_final_batch)
     batch.retries_locked = service_.store.next_batch(Clock::now(), id_).retries_locked;
-  BatchParts shares(*this, batch.retries_locked ? all_shards : shards, first_shard_++,
-                    [&](Table& table) { return table.take_writes(batch, Clock::now()); });
-  if (!shares.empty()) last_begun_ = Clock::now();
+  BatchShares shares(*this, batch.retries_locked ? all_shards : shards, first_shard_++,
+                     [&](Table& table) { return table.take_writes(batch, Clock::now()); });
+  if (!shares.empty()) last_batch_begun_ = Clock::now();
   return shares;
 }
 
 // When stopping, the thread stores all pending changes except those of locked rows.
 void ServerThreads::serve_writes() {
   const auto connect = [this] {
-    return ask(Role::writer, [](store::Store& store) { return store.connect(); });
+    return with_connection(Role::writer, [](store::Store& store) { return store.connect(); });
   };
   ServerStatus& status = service_.store.servers[id_];
   for (Instant idle_until{};;) {
-    store::Store* const opened = stores_[static_cast<std::size_t>(Role::writer)].get();
-    if (const auto failure = renew_if_late(opened, 0)) write_failed(0, *failure);
-    const bool is_last = stopping_, is_failing = status.writes_fail_since.load() != never;
+    store::Store* const opened = connections_[static_cast<std::size_t>(Role::writer)].get();
+    if (const auto failure = renew_lease_if_late(opened, 0)) write_failed(0, *failure);
+    const bool is_final_batch = stopping_, is_failing = status.writes_fail_since.load() != never;
     Batch batch{.server = id_};
-    const BatchParts shares = take_batch(opened, batch, is_last, idle_until);
-    if (shares.empty() && is_last) return;
-    const bool checks = is_failing || lacks_connections() || Clock::now() >= idle_until;
-    if (shares.empty() && (batch.retries_locked || !checks)) continue;
+    const BatchShares shares = take_batch(opened, batch, is_final_batch, idle_until);
+    if (shares.empty() && is_final_batch) return;
+    const bool must_check = is_failing || lacks_connections() || Clock::now() >= idle_until;
+    if (shares.empty() && (batch.retries_locked || !must_check)) continue;
 
-    const auto outcome =
-        shares.empty()
-            ? check_if_used(Role::writer, connect)
-            : ask(Role::writer, [&](store::Store& store) { return write_batch(store, batch, shares); });
+    const auto outcome = shares.empty() ? check_if_used(Role::writer, connect)
+                                        : with_connection(Role::writer, [&](store::Store& store) {
+                                            return write_batch(store, batch, shares);
+                                          });
     idle_until = Clock::now() + limits::store_check;
     if (outcome && shares.empty()) {
       if (is_failing) status.writes_fail_since = never;
-      works(Role::writer);
+      report_healthy(Role::writer);
     }
     if (outcome) continue;
     write_failed(0, outcome.error());
@@ -183,7 +184,7 @@ void ServerThreads::serve_writes() {
 // Lets a writer renew the lease if that is overdue. A slow listing or cleanup can keep the maintenance thread
 // from renewing it, and no change can be confirmed without the lease. If the renewal fails during a batch,
 // the batch fails because the lease is missing. `store` is the writer's own connection, or null.
-std::optional<store::Failure> ServerThreads::renew_if_late(store::Store* store, std::size_t writer) {
+std::optional<store::Failure> ServerThreads::renew_lease_if_late(store::Store* store, std::size_t writer) {
   if (id_ != 0 || store == nullptr || is_checking_ || stopping_) return std::nullopt;
   if (Clock::now() - limits::member_watch < service_.member_lease.next_round()) return std::nullopt;
   ServerStatus& status = service_.store.servers[id_];
@@ -201,13 +202,13 @@ bool ServerThreads::needs_extra_writers() const {
          service_.store.servers[id_].writes_fail_since.load() == never;
 }
 
-// Call when changes had to queue behind a transaction that lasted `took`. If the server's latency is high,
-// this activates the extra writers, starting their threads on first use.
-void ServerThreads::note_write_backlog(Duration took) {
+// Call when changes had to queue behind a transaction that lasted `duration`. If the server's latency is
+// high, this activates the extra writers, starting their threads on first use.
+void ServerThreads::note_write_backlog(Duration duration) {
   const Duration round_trip = round_trip_;
   if (round_trip < limits::store_far) return;
-  interval_ =
-      std::min(took, 4 * round_trip) / limits::store_writers;  // one slow transaction must not delay the next
+  batch_interval_ = std::min(duration, 4 * round_trip) /
+                    limits::store_writers;  // one slow transaction must not delay the next
   const std::lock_guard lock(mutex_);
   backlogged_until_ = Clock::now() + limits::store_crowded;
   while (!stopping_ && extra_writers_.size() + 1 < limits::store_writers)
@@ -237,11 +238,11 @@ void ServerThreads::serve_as_extra_writer(std::size_t writer) {
 // more changes.
 bool ServerThreads::write_while_backlogged(store::Store& store, std::size_t writer) {
   while (store.connect()) {
-    const bool is_last = stopping_;
-    if (!is_last && !needs_extra_writers()) return true;
+    const bool is_final_batch = stopping_;
+    if (!is_final_batch && !needs_extra_writers()) return true;
     Batch batch{.server = id_, .writer = writer};
-    const BatchParts shares = take_batch(&store, batch, is_last, Clock::now() + limits::store_check);
-    if (shares.empty() && is_last) return true;
+    const BatchShares shares = take_batch(&store, batch, is_final_batch, Clock::now() + limits::store_check);
+    if (shares.empty() && is_final_batch) return true;
     if (const auto outcome = shares.empty() ? store::Answer<void>() : write_batch(store, batch, shares);
         !outcome) {
       write_failed(writer, outcome.error());
@@ -257,19 +258,19 @@ void ServerThreads::write_failed(std::size_t writer, const store::Failure& failu
                      [&](Table& table, std::size_t) { table.write_failed(service_.now(), id_, writer); });
 }
 
-store::Answer<void> ServerThreads::write_batch(store::Store& store, Batch& batch, const BatchParts& shares) {
+store::Answer<void> ServerThreads::write_batch(store::Store& store, Batch& batch, const BatchShares& shares) {
   const Instant begun = Clock::now();
-  const auto results = write(store, batch.writes);
+  const auto results = write_sorted(store, batch.writes);
   if (!results) return results.error();
-  const Duration took = Clock::now() - begun;
+  const Duration duration = Clock::now() - begun;
   // Stop timing the write now, so that waiting for the lease doesn't count as a store failure.
   service_.store.servers[id_].writing_since[batch.writer] = never;
   // The lease may have expired during the write. The tables then treat the write as if its result had been
   // lost.
-  if (!service_.member_lease.await_confirmation(id_, [&] { renew_if_late(&store, batch.writer); }))
+  if (!service_.member_lease.await_confirmation(id_, [&] { renew_lease_if_late(&store, batch.writer); }))
     return store::Failure{
         "this member cannot renew its lease in ringside_members, so it cannot confirm changes"};
-  shared_.health.count_writes(batch.writes, *results, took);
+  shared_.health.count_writes(batch.writes, *results, duration);
 
   const bool had_more = service_.to_write[id_].any();  // sampled before clients can react to this batch
   shares.give(*results,
@@ -279,7 +280,7 @@ store::Answer<void> ServerThreads::write_batch(store::Store& store, Batch& batch
   // Wake any other waiting writer, so that it learns when to retry the locked rows.
   if (needs_extra_writers() && service_.store.servers[id_].retry_at.load() != never)
     service_.to_write[id_].add(1);
-  if (had_more) note_write_backlog(took);
+  if (had_more) note_write_backlog(duration);
   Duration interval = limits::commit_period;
   if (batch.writes.size() == 1)
     for (const Parts::Entry& each : batch.writes.front().row.parts.entries())
@@ -304,7 +305,8 @@ bool ServerThreads::expects_changes(const Batch& last, bool had_more) {
 
 // Sorts the writes by key, as all members do; otherwise two transactions could deadlock. The results are in
 // the order of `writes`.
-store::Answer<std::vector<Written>> ServerThreads::write(store::Store& store, std::span<Write> writes) {
+store::Answer<std::vector<Written>> ServerThreads::write_sorted(store::Store& store,
+                                                                std::span<Write> writes) {
   std::vector<std::size_t> order(writes.size());
   std::iota(order.begin(), order.end(), 0);
   std::ranges::sort(order, {}, [writes](std::size_t i) { return writes[i].key; });
@@ -334,16 +336,16 @@ void ServerThreads::add_query(Query query, bool is_urgent) {
 }
 
 void ServerThreads::list_responses(Listing listing) {
-  ++listings_;
+  ++pending_listings_;
   const auto run = [listing](store::Store& store) { return store.response_ids(listing.key, listing.most); };
-  const auto take = [this, listing](const store::Answer<ResponseList>& list) {
+  const auto on_listed = [this, listing](const store::Answer<ResponseList>& list) {
     const Now now = service_.now();
     std::optional<ResponseIds::Stored> stored;
     if (list && *list) stored.emplace(**list, now.wall);
     service_.with_key(listing.key, [&](Table& table) { table.listed(listing, stored, now); });
-    --listings_;
+    --pending_listings_;
   };
-  query(run, take, false);  // not urgent: those run last in, first out, so it could starve
+  query(run, on_listed, false);  // not urgent: those run last in, first out, so it could starve
 }
 
 // Dequeues and returns up to `most` queries. If the queue is empty, waits for a query until `until`.
@@ -359,35 +361,35 @@ std::vector<ServerThreads::Query> ServerThreads::take_queries(std::size_t most, 
 // The maintenance thread. Listings of keys and alarms run here too, because they may be slow and requests for
 // keys don't wait for this thread, except in list_responses(). After a failed query the server is checked at
 // once, and counts as failed only if that check fails too.
-void ServerThreads::maintain() {
+void ServerThreads::run_maintenance() {
   obs::LogThrottle query_failures;
   bool has_failed = false;
   for (Instant due{}; !stopping_;) {
     if (id_ == 0 && !has_failed) due = std::min(due, service_.member_lease.next_round());
-    store::Answer<void> queried;
-    for (const Query& query : take_queries(1, due)) queried = query(store_of(Role::maintainer));
-    if (stopping_ || (queried && Clock::now() < due)) continue;
+    store::Answer<void> query_outcome;
+    for (const Query& query : take_queries(1, due)) query_outcome = query(connection_of(Role::maintainer));
+    if (stopping_ || (query_outcome && Clock::now() < due)) continue;
 
     const auto outcome = check_if_used(Role::maintainer, [this] {
       is_checking_ = true;
-      const auto checked = id_ == 0 ? check_and_renew() : check_server();
+      const auto checked = id_ == 0 ? check_server_and_renew_lease() : check_server();
       is_checking_ = !checked;
-      return checked ? clean() : checked;
+      return checked ? run_cleanup_if_due() : checked;
     });
     has_failed = !outcome;
     due = Clock::now() +
           (outcome ? Duration(limits::store_check) : backoff_after(Role::maintainer, outcome.error()));
     if (outcome) {
-      if (clean_at_ > Clock::now()) due = std::min(due, clean_at_);
-      works(Role::maintainer);
-      if (queried) queried = run_polls();
-      if (!queried && shared_.health.trouble(id_).empty() && query_failures.due(Clock::now()))
-        obs::log(obs::Level::warn, "state_query_failed", {{"cause", queried.error().text}});
+      if (next_cleanup_at_ > Clock::now()) due = std::min(due, next_cleanup_at_);
+      report_healthy(Role::maintainer);
+      if (query_outcome) query_outcome = run_polls();
+      if (!query_outcome && shared_.health.trouble(id_).empty() && query_failures.due(Clock::now()))
+        obs::log(obs::Level::warn, "state_query_failed", {{"cause", query_outcome.error().text}});
       continue;
     }
     shared_.health.failed(id_, Role::maintainer, outcome.error());
     // Fails all queued queries now. With an unresponsive server each would wait for its own timeout.
-    for (const Query& query : take_queries(queried ? 0 : limits::state_lists + 2, Clock::now()))
+    for (const Query& query : take_queries(query_outcome ? 0 : limits::state_lists + 2, Clock::now()))
       static_cast<void>(query(outcome.error()));
   }
 }
@@ -399,7 +401,7 @@ store::Answer<void> ServerThreads::check_server() {
   if (id_ == 0 && !incarnation_)
     for (StorePoll* poll : service_.store_polls()) {
       const auto open = [&](store::Store& store) { return poll->on_open(store, shared_.health); };
-      if (auto opened = ask(Role::maintainer, open); !opened) return opened;
+      if (auto opened = with_connection(Role::maintainer, open); !opened) return opened;
     }
   shared_.health.warn(id_, status->warning);
   std::shift_right(round_trips_.begin(), round_trips_.end(), 1);
@@ -410,12 +412,12 @@ store::Answer<void> ServerThreads::check_server() {
   return {};
 }
 
-store::Answer<void> ServerThreads::check_and_renew() {
+store::Answer<void> ServerThreads::check_server_and_renew_lease() {
   if (auto checked = check_server(); !checked) {
     service_.member_lease.on_store_down();
     return checked;
   }
-  return ask(Role::maintainer, [this](store::Store& store) {
+  return with_connection(Role::maintainer, [this](store::Store& store) {
     const auto failure = service_.member_lease.renew(store);
     return failure ? *failure : store::Answer<void>();
   });
@@ -424,7 +426,7 @@ store::Answer<void> ServerThreads::check_and_renew() {
 // Slow polls are repeated less often, but at least once a minute.
 store::Answer<void> ServerThreads::run_polls() {
   const Instant began = Clock::now();
-  if (began < poll_at_) return {};
+  if (began < next_poll_at_) return {};
   const ring::Slices slices = service_.store.slices_of(id_);
   const auto poll_all = [&](store::Sql* sql) {
     store::Answer<void> outcome;
@@ -432,23 +434,24 @@ store::Answer<void> ServerThreads::run_polls() {
       if (outcome) outcome = poll->poll(sql, id_, slices, service_.now().wall, shared_.health);
     return outcome;
   };
-  auto outcome = id_ != 0 && slices.none()
-                     ? poll_all(nullptr)
-                     : ask(Role::maintainer, [&](store::Store& store) { return poll_all(&store); });
-  poll_at_ = began + std::clamp<Duration>(100 * (Clock::now() - began), limits::store_poll_period,
-                                          4 * limits::store_poll_period);
+  auto outcome =
+      id_ != 0 && slices.none()
+          ? poll_all(nullptr)
+          : with_connection(Role::maintainer, [&](store::Store& store) { return poll_all(&store); });
+  next_poll_at_ = began + std::clamp<Duration>(100 * (Clock::now() - began), limits::store_poll_period,
+                                               4 * limits::store_poll_period);
   return outcome;
 }
 
-store::Answer<void> ServerThreads::clean() {
-  if (Clock::now() < clean_at_) return {};
-  const auto next = ask(Role::maintainer, [this](store::Store& store) {
+store::Answer<void> ServerThreads::run_cleanup_if_due() {
+  if (Clock::now() < next_cleanup_at_) return {};
+  const auto next = with_connection(Role::maintainer, [this](store::Store& store) {
     return store.maintain(service_.now().wall, service_.store.slices_of(id_));
   });
   if (!next && next.error().obstacle == Obstacle::none) return next.error();
   if (!next && sweep_failures_.due(Clock::now()))  // some rows failed, but the server is available
     obs::log(obs::Level::warn, "state_sweep_failed", {{"cause", next.error().text}});
-  clean_at_ = Clock::now() + (next ? *next : Millis(limits::store_timeout));
+  next_cleanup_at_ = Clock::now() + (next ? *next : Millis(limits::store_timeout));
   return {};
 }
 

@@ -63,80 +63,86 @@ class ServerThreads {
  private:
   // A query passes its result to the requester, and also returns any failure to the maintenance thread.
   using Query = std::function<store::Answer<void>(store::Answer<store::Store*>)>;
-  class BatchParts;
+  class BatchShares;  // which items of a batch belong to which shard
   template <class Result>
   struct ReadResults;
 
   // Opens the role's store on first use. If that fails, the next use tries again.
-  [[nodiscard]] store::Answer<store::Store*> store_of(Role);
-  template <class Ask>
+  [[nodiscard]] store::Answer<store::Store*> connection_of(Role);
   // Calls the function with the role's connection, or returns the failure to open it.
-  [[nodiscard]] std::invoke_result_t<Ask, store::Store&> ask(Role, const Ask&);
+  template <class Function>
+  [[nodiscard]] std::invoke_result_t<Function, store::Store&> with_connection(Role, const Function&);
+  // Runs `check`, or closes the connection instead if the server no longer holds any keys.
   [[nodiscard]] store::Answer<void> check_if_used(Role, const std::function<store::Answer<void>()>& check);
   [[nodiscard]] store::Answer<store::Status> fetch_status(Role);  // sets ServerStatus::is_down
-  void works(Role);                                               // reports that the role's thread is healthy
-  [[nodiscard]] bool lacks_connections() const { return Clock::now() < connect_at_.load(); }
+  void report_healthy(Role);                                      // reports that the role's thread is healthy
+  // Whether the threads are backing off because the server has run out of connections.
+  [[nodiscard]] bool lacks_connections() const { return Clock::now() < reconnect_at_.load(); }
   [[nodiscard]] Duration backoff_after(Role, const store::Failure&);
 
   void serve_reads();
   [[nodiscard]] store::Answer<void> connect_reader();
   [[nodiscard]] store::Answer<void> read_rows(ShardSet);
   [[nodiscard]] store::Answer<void> read_responses(ShardSet);
+  // Reads the items, and splits the batch after a failure to find the keys that cause it.
   template <class Item, class Read, class Result>
   [[nodiscard]] store::Answer<void> read_in_parts(std::span<const Item>, const Read&, ReadResults<Result>&);
-  [[nodiscard]] store::Answer<void> probe_reads();
+  [[nodiscard]] store::Answer<void> probe_reads();  // tests whether reads work again
   void serve_writes();
   void serve_as_extra_writer(std::size_t writer);
-  [[nodiscard]] bool write_while_backlogged(store::Store&, std::size_t writer);
-  std::optional<store::Failure> renew_if_late(store::Store*, std::size_t writer);
-  void note_write_backlog(Duration took);
+  [[nodiscard]] bool write_while_backlogged(store::Store&, std::size_t writer);  // false: a failure
+  std::optional<store::Failure> renew_lease_if_late(store::Store*, std::size_t writer);
+  void note_write_backlog(Duration duration);
   [[nodiscard]] bool needs_extra_writers() const;
-  [[nodiscard]] BatchParts take_batch(store::Store*, Batch&, bool is_last, Instant idle_until);
+  [[nodiscard]] BatchShares take_batch(store::Store*, Batch&, bool is_final_batch, Instant idle_until);
   void write_failed(std::size_t writer, const store::Failure&);
-  [[nodiscard]] store::Answer<void> write_batch(store::Store&, Batch&, const BatchParts&);
+  [[nodiscard]] store::Answer<void> write_batch(store::Store&, Batch&, const BatchShares&);
+  // Whether enough changes are about to arrive that the next transaction should wait for them.
   [[nodiscard]] bool expects_changes(const Batch& last, bool had_more);
-  [[nodiscard]] store::Answer<std::vector<Written>> write(store::Store&, std::span<Write>);
+  [[nodiscard]] store::Answer<std::vector<Written>> write_sorted(store::Store&, std::span<Write>);
   void add_query(Query, bool is_urgent);
-  void list_responses(Listing);
+  void list_responses(Listing);  // queues a query for the ids of a key's stored responses
   [[nodiscard]] std::vector<Query> take_queries(std::size_t most, Instant until);
-  void maintain();
+  void run_maintenance();
   [[nodiscard]] store::Answer<void> check_server();
-  [[nodiscard]] store::Answer<void> check_and_renew();
-  [[nodiscard]] store::Answer<void> clean();  // runs the store's cleanup if it is due
-  [[nodiscard]] store::Answer<void> run_polls();
-  [[nodiscard]] bool stops_within(Duration);  // sleeps, but returns true as soon as stop() is called
+  [[nodiscard]] store::Answer<void> check_server_and_renew_lease();
+  [[nodiscard]] store::Answer<void> run_cleanup_if_due();  // runs the store's cleanup if it is due
+  [[nodiscard]] store::Answer<void> run_polls();  // runs the features' regular queries if they are due
+  [[nodiscard]] bool stops_within(Duration);      // sleeps, but returns true as soon as stop() is called
 
   const Shared& shared_;
   KeyService& service_;
   const ServerId id_;
-  std::array<std::unique_ptr<store::Store>, roles.size()> stores_;  // each is used only by its role's thread
+  // Each is used only by its role's thread.
+  std::array<std::unique_ptr<store::Store>, roles.size()> connections_;
   std::atomic<bool> stopping_ = false;
-  std::atomic<std::size_t> listings_ = 0;        // queued or running list_responses() queries
-  std::atomic<bool> is_checking_ = false;        // the server check is running, or has failed
-  std::atomic<bool> checks_for_read_ = false;    // the query of check_if_read_is_slow() is queued or running
-  std::atomic<bool> must_verify_ = false;        // the reader has yet to handle verify_rows()
-  std::atomic<Instant> connect_at_ = Instant();  // connection backoff: no thread connects before this time
+  std::atomic<std::size_t> pending_listings_ = 0;  // queued or running list_responses() queries
+  std::atomic<bool> is_checking_ = false;          // the server check is running, or has failed
+  // The query of check_if_read_is_slow() is queued or running.
+  std::atomic<bool> is_checking_slow_read_ = false;
+  std::atomic<bool> must_verify_ = false;          // the reader has yet to handle verify_rows()
+  std::atomic<Instant> reconnect_at_ = Instant();  // connection backoff: no thread connects before this time
 
   // --- state of the writers
   // Held by the writer that will begin the next transaction. Guards the next two fields.
-  std::mutex next_writer_;
-  Instant last_begun_{};
+  std::mutex next_writer_mutex_;
+  Instant last_batch_begun_{};
   std::size_t first_shard_ = 0;
   // The minimum of round_trips_, because a busy host inflates some samples.
   std::atomic<Duration> round_trip_ = Duration();
-  std::atomic<Duration> interval_ = Duration();  // gap between transactions while needs_extra_writers()
+  std::atomic<Duration> batch_interval_ = Duration();  // gap between transactions while needs_extra_writers()
   std::atomic<Instant> backlogged_until_ = Instant();
 
   // --- state of the maintenance thread
   std::optional<std::string> incarnation_;  // changes when the server restarts
   std::array<Duration, 4> round_trips_{};   // measured by the latest server checks
-  Instant clean_at_{}, poll_at_{};
+  Instant next_cleanup_at_{}, next_poll_at_{};
   obs::LogThrottle sweep_failures_;
 
   std::mutex mutex_;
   std::condition_variable has_queries_, has_stopped_, has_backlog_;
   std::deque<Query> queries_;
-  store::Failure connect_failure_;  // the failure that set connect_at_
+  store::Failure connect_failure_;  // the failure that set reconnect_at_
 
   std::vector<std::thread> threads_;
   std::vector<std::thread> extra_writers_;  // guarded by mutex_ until stop()

@@ -12,15 +12,15 @@
 namespace ringside::keys {
 
 // Records which part of a batch each shard has added, so that each shard gets the results of its own part.
-class ServerThreads::BatchParts {
+class ServerThreads::BatchShares {
  public:
-  // `take` adds a table's work to the batch, and returns the number of items that it has added.
-  BatchParts(const ServerThreads& server, ShardSet shards, std::size_t first,
-             const std::function<std::size_t(Table&)>& take)
+  // `add_work` adds a table's work to the batch, and returns the number of items that it has added.
+  BatchShares(const ServerThreads& server, ShardSet shards, std::size_t first,
+              const std::function<std::size_t(Table&)>& add_work)
       : server_(server) {
     const auto add = [&](Table& table, std::size_t shard) {
-      const std::size_t count = take(table);
-      parts_[shard] = {size_, count};
+      const std::size_t count = add_work(table);
+      shares_[shard] = {size_, count};
       size_ += count;
       if (count > 0) shards_ |= ShardSet{1} << shard;
     };
@@ -36,7 +36,7 @@ class ServerThreads::BatchParts {
     const Now now = server_.service_.now();
     std::vector<Loss> losses;
     server_.service_.in_shards(shards_, [&](Table& table, std::size_t shard) {
-      report(table, std::span(results).subspan(parts_[shard].first, parts_[shard].second), now);
+      report(table, std::span(results).subspan(shares_[shard].first, shares_[shard].second), now);
       std::ranges::move(table.take_losses(), std::back_inserter(losses));
     });
     server_.shared_.health.report(losses);
@@ -45,15 +45,16 @@ class ServerThreads::BatchParts {
  private:
   const ServerThreads& server_;
   ShardSet shards_ = 0;
-  std::array<std::pair<std::size_t, std::size_t>, limits::key_shards> parts_{};  // per shard: offset, count
+  std::array<std::pair<std::size_t, std::size_t>, limits::key_shards> shares_{};  // per shard: offset, count
   std::size_t size_ = 0;
 };
 
-template <class Ask>
-std::invoke_result_t<Ask, store::Store&> ServerThreads::ask(Role role, const Ask& ask) {
-  const auto store = store_of(role);
+template <class Function>
+std::invoke_result_t<Function, store::Store&> ServerThreads::with_connection(Role role,
+                                                                             const Function& function) {
+  const auto store = connection_of(role);
   if (!store) return store.error();
-  return ask(**store);
+  return function(**store);
 }
 
 }  // namespace ringside::keys

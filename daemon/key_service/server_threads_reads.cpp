@@ -12,7 +12,7 @@ namespace {
 // A failed read is split into this many parts. Bisection would need more rounds, and each part that contains
 // a slow key costs a timeout.
 constexpr std::size_t parts_of_failed_read = 16;
-constexpr std::size_t most_unreadable = 3;  // keys per batch; with more, we blame the server
+constexpr std::size_t max_unreadable_keys = 3;  // keys per batch; with more, we blame the server
 
 std::string_view key_to_read(std::string_view key) {
   return key;
@@ -44,7 +44,7 @@ void ServerThreads::serve_reads() {
     if (outcome) outcome = read_responses(shards);
     if (outcome) {
       read_failed = false;
-      works(Role::reader);
+      report_healthy(Role::reader);
     } else {
       shared_.health.failed(id_, Role::reader, outcome.error());
       read_failed = true;
@@ -64,7 +64,7 @@ void ServerThreads::serve_reads() {
 store::Answer<void> ServerThreads::connect_reader() {
   std::atomic<Instant>& since = service_.store.servers[id_].reading_since;
   since = Clock::now();  // waiting reads time this like a batch in flight
-  auto connected = ask(Role::reader, [](store::Store& store) { return store.connect(); });
+  auto connected = with_connection(Role::reader, [](store::Store& store) { return store.connect(); });
   since = never;
   return connected;
 }
@@ -75,11 +75,12 @@ store::Answer<void> ServerThreads::connect_reader() {
 void ServerThreads::check_if_read_is_slow(Instant now) {
   std::atomic<Instant>& since = service_.store.servers[id_].reading_since;
   const Instant began = since;
-  if (began == never || now - began < service_.store.timeout / 4 || checks_for_read_.exchange(true)) return;
+  if (began == never || now - began < service_.store.timeout / 4 || is_checking_slow_read_.exchange(true))
+    return;
   const auto on_status = [this, &since](const store::Answer<store::Status>& status) {
     if (Instant current = since; status && current != never)
       since.compare_exchange_strong(current, Clock::now());
-    checks_for_read_ = false;
+    is_checking_slow_read_ = false;
   };
   query([](store::Store& store) { return store.status(); }, on_status, true);
 }
@@ -89,13 +90,13 @@ void ServerThreads::check_if_read_is_slow(Instant now) {
 template <class Item, class Read, class Result>
 store::Answer<void> ServerThreads::read_in_parts(std::span<const Item> items, const Read& read,
                                                  ReadResults<Result>& results) {
-  auto found = ask(Role::reader, [&](store::Store& store) { return read(store, items); });
+  auto found = with_connection(Role::reader, [&](store::Store& store) { return read(store, items); });
   if (found) {
     std::ranges::move(*found, std::back_inserter(results.found));
     return {};
   }
   const bool is_down = service_.store.servers[id_].is_down || service_.store.is_read_late(Clock::now(), id_);
-  if (stopping_ || is_down || results.unreadable.size() == most_unreadable || !probe_reads())
+  if (stopping_ || is_down || results.unreadable.size() == max_unreadable_keys || !probe_reads())
     return found.error();
   if (items.size() == 1) {
     results.found.emplace_back();
@@ -112,8 +113,8 @@ store::Answer<void> ServerThreads::read_in_parts(std::span<const Item> items, co
 
 store::Answer<void> ServerThreads::read_rows(ShardSet shards) {
   std::vector<std::string_view> keys;
-  const BatchParts shares(*this, shards, 0,
-                          [&](Table& table) { return table.take_reads(keys, Clock::now(), id_); });
+  const BatchShares shares(*this, shards, 0,
+                           [&](Table& table) { return table.take_reads(keys, Clock::now(), id_); });
   if (shares.empty()) return {};
   ReadResults<Loaded> rows;
   const auto load = [](store::Store& store, std::span<const std::string_view> part) {
@@ -129,9 +130,9 @@ store::Answer<void> ServerThreads::read_rows(ShardSet shards) {
 store::Answer<void> ServerThreads::read_responses(ShardSet shards) {
   std::vector<WantedResponse> wanted;
   std::vector<Listing> listings;
-  const BatchParts shares(*this, shards, 0, [&](Table& table) {
+  const BatchShares shares(*this, shards, 0, [&](Table& table) {
     const std::size_t count = table.take_lookups(wanted, Clock::now(), id_);
-    while (listings_ + listings.size() < limits::response_listings) {
+    while (pending_listings_ + listings.size() < limits::response_listings) {
       auto listing = table.take_listing(id_);
       if (!listing) break;
       listings.push_back(std::move(*listing));
@@ -156,7 +157,7 @@ store::Answer<void> ServerThreads::read_responses(ShardSet shards) {
 // one that failed. The key must belong to this server, or the result would depend on another server.
 store::Answer<void> ServerThreads::probe_reads() {
   const ring::Slices slices = service_.store.slices_of(id_);
-  return ask(Role::reader, [&](store::Store& store) -> store::Answer<void> {
+  return with_connection(Role::reader, [&](store::Store& store) -> store::Answer<void> {
     if (slices.none()) return store.connect();
     std::string any_key;
     for (int i = 0; !slices[static_cast<std::size_t>(ring::slice_of(any_key))]; ++i)

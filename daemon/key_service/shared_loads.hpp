@@ -19,8 +19,9 @@ class SharedLoads {
   // KeyService.
   auto with(const auto& use) {
     const std::lock_guard lock(mutex_);
-    return use(others_, own_locked());
+    return use(other_loads_, own_load_locked());
   }
+  // This member's current load.
   [[nodiscard]] ownership::Load own() {
     return with([](ownership::Loads&, ownership::Load load) { return load; });
   }
@@ -28,15 +29,15 @@ class SharedLoads {
   // take() adds one request to the chosen count of the load, and returns false instead if that count has
   // reached `bound`. Each successful take() must be followed by give_back().
   using Part = std::uint32_t ownership::Load::*;
-  [[nodiscard]] bool take(Part part, std::uint32_t bound) {
+  [[nodiscard]] bool take(Part counter, std::uint32_t bound) {
     const std::lock_guard lock(mutex_);
-    if (own_locked().*part >= bound) return false;
-    ++(taken_.*part);
+    if (own_load_locked().*counter >= bound) return false;
+    ++(reserved_.*counter);
     return true;
   }
-  void give_back(Part part, bool began_session) {
+  void give_back(Part counter, bool began_session) {
     const std::lock_guard lock(mutex_);
-    --(taken_.*part);
+    --(reserved_.*counter);
     new_sessions_ += began_session;
   }
 
@@ -51,15 +52,15 @@ class SharedLoads {
   }
 
  private:
-  [[nodiscard]] ownership::Load own_locked() const {
-    return {static_cast<std::uint32_t>(held_keys_.value()) + sessions_ + new_sessions_ + taken_.keys,
-            taken_.requests};
+  [[nodiscard]] ownership::Load own_load_locked() const {
+    return {static_cast<std::uint32_t>(held_keys_.value()) + sessions_ + new_sessions_ + reserved_.keys,
+            reserved_.requests};
   }
 
   const obs::Gauge& held_keys_;
   std::mutex mutex_;
-  ownership::Loads others_;
-  ownership::Load taken_;  // added by take() and not yet given back
+  ownership::Loads other_loads_;
+  ownership::Load reserved_;  // added by take() and not yet given back
   std::uint32_t sessions_ = 0, new_sessions_ = 0, seconds_ = 0;
 };
 

@@ -9,8 +9,8 @@
 
 namespace ringside::keys {
 
-std::string StoreHealth::Server::trouble() const {
-  for (const Thread& thread : threads)
+std::string StoreHealth::ServerHealth::trouble() const {
+  for (const ThreadHealth& thread : threads)
     if (thread.failure) return (address.empty() ? "" : "the worker " + address + ": ") + thread.failure->text;
   return {};
 }
@@ -22,20 +22,21 @@ std::string StoreHealth::trouble(ServerId server) const {
 
 void StoreHealth::works(ServerId server, Role role, const std::string& store_id) {
   const std::lock_guard lock(mutex_);
-  Thread& thread = servers_[server].threads[static_cast<std::size_t>(role)];
+  ThreadHealth& thread = servers_[server].threads[static_cast<std::size_t>(role)];
   if (thread.has_worked && !thread.failure) return;
   thread = {.has_worked = true};
-  publish(store_id);
+  publish_report(store_id);
 }
 
 void StoreHealth::failed(ServerId id, Role role, const store::Failure& failure) {
   const std::lock_guard lock(mutex_);
   metrics_.store_failures.add();
-  Server& server = servers_[id];
-  const bool is_known = std::ranges::any_of(
-      server.threads, [&](const Thread& each) { return each.failure && each.failure->text == failure.text; });
+  ServerHealth& server = servers_[id];
+  const bool is_known = std::ranges::any_of(server.threads, [&](const ThreadHealth& each) {
+    return each.failure && each.failure->text == failure.text;
+  });
   server.threads[static_cast<std::size_t>(role)].failure = failure;
-  publish({});
+  publish_report({});
   if (is_known) return;
   if (server.address.empty())
     obs::log(obs::Level::error, "store_failed", {{"cause", failure.text}});
@@ -48,7 +49,7 @@ void StoreHealth::read_failed(const std::string& key, const store::Failure& fail
   metrics_.store_failures.add();
   unreadable_key_ = key;
   unreadable_cause_ = failure.text;
-  if (read_failures_.due(Clock::now()))
+  if (read_failure_log_.due(Clock::now()))
     obs::log(obs::Level::warn, "state_read_failed", {{"key", key}, {"cause", failure.text}});
 }
 
@@ -57,16 +58,17 @@ std::string StoreHealth::read_failure(std::string_view key) const {
   return key == unreadable_key_ ? unreadable_cause_ : std::string();
 }
 
-void StoreHealth::publish(const std::string& store_id) {
+void StoreHealth::publish_report(const std::string& store_id) {
   Report report{.id = report_.id, .warnings = report_.warnings};
-  const auto& first = servers_.front().threads;
-  if (report.id.empty() &&
-      std::ranges::all_of(first, [](const Thread& each) { return each.has_worked && !each.failure; }))
+  const auto& main_threads = servers_.front().threads;
+  if (report.id.empty() && std::ranges::all_of(main_threads, [](const ThreadHealth& each) {
+        return each.has_worked && !each.failure;
+      }))
     report.id = store_id;
   report.lacks_connections = std::ranges::any_of(
-      first, [](const Thread& each) { return each.failure && each.failure->lacks_connections; });
+      main_threads, [](const ThreadHealth& each) { return each.failure && each.failure->lacks_connections; });
   std::int64_t failing = 0;
-  for (const Server& server : servers_)
+  for (const ServerHealth& server : servers_)
     if (const std::string trouble = server.trouble(); !trouble.empty() && ++failing == 1)
       report.trouble = trouble;
 
@@ -80,16 +82,16 @@ void StoreHealth::publish(const std::string& store_id) {
 
 void StoreHealth::set_layout(const store::Layout* layout) {
   const std::lock_guard lock(mutex_);
-  std::string described;
+  std::string description;
   std::int64_t count = 1;
   for (std::size_t id = 1; id < most_servers; ++id) {
     const std::string& address = servers_[id].address = layout != nullptr ? layout->addresses[id] : "";
     if (address.empty()) continue;
-    described += (++count == 2 ? "" : ", ") + address + " has " +
-                 std::to_string(std::ranges::count(layout->map, id)) + " slices";
+    description += (++count == 2 ? "" : ", ") + address + " has " +
+                   std::to_string(std::ranges::count(layout->map, id)) + " slices";
   }
   metrics_.servers.set(count);
-  if (count > 1) obs::log(obs::Level::info, "store_servers", {{"servers", described}});
+  if (count > 1) obs::log(obs::Level::info, "store_servers", {{"servers", description}});
 }
 
 void StoreHealth::warn(ServerId server, const std::string& warning) {
@@ -117,7 +119,8 @@ void StoreHealth::set_warnings(std::string_view feature, Warnings warnings) {
   const std::lock_guard lock(mutex_);
   warnings_[std::string(feature)] = std::move(warnings);
   Warnings all;
-  for (const auto& [name, its] : warnings_) all.insert(all.end(), its.begin(), its.end());
+  for (const auto& [name, of_feature] : warnings_)
+    all.insert(all.end(), of_feature.begin(), of_feature.end());
   if (std::exchange(report_.warnings, all) != all) on_change_(report_);
 }
 
@@ -137,7 +140,7 @@ void StoreHealth::count_writes(std::span<const Write> writes, std::span<const Wr
       continue;
     }
     (result.obstacle == Obstacle::locked ? metrics_.writes_locked : metrics_.writes_rejected).add();
-    if (row_failures_.due(Clock::now()))
+    if (row_failure_log_.due(Clock::now()))
       obs::log(obs::Level::warn, "state_row_failed", {{"key", writes[i].key}, {"cause", result.cause}});
   }
 }

@@ -60,29 +60,29 @@ class StoreHealth {
   [[nodiscard]] std::string read_failure(std::string_view key) const;
 
  private:
-  struct Thread {
+  struct ThreadHealth {
     bool has_worked = false;
     std::optional<store::Failure> failure{};  // cleared by the next success
   };
-  struct Server {
-    std::array<Thread, roles.size()> threads{};
+  struct ServerHealth {
+    std::array<ThreadHealth, roles.size()> threads{};
     std::string address{}, warning{};
 
     [[nodiscard]] std::string trouble() const;
   };
 
-  void publish(const std::string& store_id);
+  void publish_report(const std::string& store_id);
 
   obs::StateMetrics& metrics_;
   const std::function<void(const Report&)> on_change_;
 
   mutable std::mutex mutex_;  // also guards the metrics, which allow only one writer at a time
-  std::array<Server, most_servers> servers_;
+  std::array<ServerHealth, most_servers> servers_;
   Report report_;
   std::map<std::string, Warnings> warnings_;  // by feature
   bool clock_differs_ = false;
   std::string unreadable_key_, unreadable_cause_;
-  obs::LogThrottle row_failures_, read_failures_;
+  obs::LogThrottle row_failure_log_, read_failure_log_;
 };
 
 }  // namespace ringside::keys

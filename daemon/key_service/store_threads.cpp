@@ -15,7 +15,7 @@ StoreThreads::StoreThreads(KeyService& service, store::Connector connector, obs:
     : service_(service),
       health_(metrics, std::move(on_health)),
       shared_{service, health_, std::move(connector),
-              [this](const store::Status& status) { follow(status); }} {
+              [this](const store::Status& status) { adopt_status(status); }} {
   servers_[0] = std::make_unique<ServerThreads>(shared_, 0);
   service.member_lease.on_sooner([this] { servers_[0]->wake_maintainer(); });
 }
@@ -46,7 +46,7 @@ void StoreThreads::stop() {
   servers_[0]->resign();
 }
 
-void StoreThreads::follow(const store::Status& status) {
+void StoreThreads::adopt_status(const store::Status& status) {
   service_.set_clock(status.clock, status.asked, status.answered);
   health_.set_clock_offset(service_.now().wall - net::wall_now());
 
@@ -55,24 +55,24 @@ void StoreThreads::follow(const store::Status& status) {
   if (stopping_ || std::exchange(layout_, status.layout) == status.layout) return;
   health_.set_layout(layout_.get());
   std::vector<ServerThreads*> added;
-  std::set<ServerId> gainers;
+  std::set<ServerId> servers_gaining_slices;
   for (std::size_t slice = 0; slice < ring::slice_count; ++slice) {
     const ServerId id = layout_ ? layout_->map[slice] : 0;
     if (!servers_[id]) added.push_back((servers_[id] = std::make_unique<ServerThreads>(shared_, id)).get());
-    if (service_.store.map[slice].exchange(id) != id && had_layout) gainers.insert(id);
+    if (service_.store.map[slice].exchange(id) != id && had_layout) servers_gaining_slices.insert(id);
   }
   for (ServerThreads* server : added) server->start();
   // A slice may have moved away from its server before this member noticed that the server had restarted, so
   // reread the cached rows.
-  for (const ServerId id : gainers) servers_[id]->verify_rows();
+  for (const ServerId id : servers_gaining_slices) servers_[id]->verify_rows();
 }
 
 void StoreThreads::run_watchdog() {
-  const auto stops = [this] {
+  const auto stops_during_sleep = [this] {
     std::unique_lock lock(mutex_);
     return has_stopped_.wait_for(lock, limits::state_pause / 3, [this] { return stopping_; });
   };
-  while (!stops()) {
+  while (!stops_during_sleep()) {
     const Now now = service_.now();
     service_.store.note_awake(now.steady);
     for (ServerId id = 0; id < most_servers; ++id) {

@@ -42,7 +42,7 @@ class StoreThreads {
   [[nodiscard]] std::string trouble(std::string_view key) const;
 
  private:
-  void follow(const store::Status&);  // adopts server 0's clock and its map of slices
+  void adopt_status(const store::Status&);  // adopts server 0's clock and its map of slices
   void run_watchdog();
 
   KeyService& service_;

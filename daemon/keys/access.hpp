@@ -6,6 +6,8 @@
 // retries until it succeeds, and its *receipt* is the record that stops it from running twice. A *pin* keeps
 // a key on one member, regardless of who owns it in the hash ring. A member *releases* a key that has moved
 // by telling the new owner that it has stopped using it.
+//
+// An *own call* is a call to ringside's own API that the app makes while it handles the request.
 #pragma once
 
 #include <cstdint>
@@ -128,7 +130,8 @@ struct Change {
   // If true and `value` is null, the key's parts and stored responses are erased too, including the responses
   // that running requests have yet to store (decisions/0080).
   bool erases = false;
-  std::string_view span{};  // becomes Row::alarm_trace if `alarm` sets a time; read by commit()
+  // The trace span that sets the alarm. commit() stores it as Row::alarm_trace if `alarm` sets a time.
+  std::string_view span{};
   Operations operations{};
   Parts* parts_after = nullptr;  // if set, commit() puts the result of `operations` there
   // The call to record in Row::calls. It is recorded as voided unless the change includes a value, an alarm or

@@ -6,6 +6,9 @@
 // key, normally held by one request at a time. Several reads may share a turn. A *part* is the data that one
 // feature keeps in a key's row. A *delivery* is a stored request that ringside retries until it succeeds, and
 // its *receipt* is the record that stops it from running twice.
+//
+// A *condition* is something that an access waits for besides its turn. A *lookup* asks the store for the
+// response that an earlier attempt of a request has left. A *foreign* change is one made by another member.
 #pragma once
 
 #include <utility>
@@ -21,8 +24,8 @@ struct Settings {
   std::size_t queue = 64;         // maximum number of waiting requests per key
   std::size_t sharing = 64;       // maximum number of requests that share a turn
   std::size_t memory = 64 << 20;  // bytes per table above which unused rows are evicted
-  // state.idempotency_max_per_key. If it is 0, there is no limit, so requests never have to wait for the
-  // store to list the key's stored responses.
+  // The maximum total size of one key's stored responses (state.idempotency_max_per_key). 0 means no limit,
+  // so requests never have to wait for the store to list those responses.
   std::int64_t response_bytes = 0;
 };
 
@@ -30,9 +33,9 @@ struct Settings {
 struct Lookup {
   Key* key;
   AccessId id;
-  RepeatId repeat;
+  RepeatId repeat;  // the id that all attempts of the request share
   bool is_delivery;
-  std::uint64_t others_changes;  // calls of ResponseCache::note_others_change() before the lookup began
+  std::uint64_t foreign_changes;  // calls of ResponseCache::record_foreign_change() before the lookup began
 };
 
 // The accesses to one key. Invariant: turns are given in arrival order, either to a group of reads or to
@@ -41,17 +44,20 @@ struct TurnQueue {
   // Who has changed the value since a request began to run: its own calls, this node, or another member.
   enum class Changed : std::uint8_t { no, by_own_call, here, elsewhere };
 
+  // A request that the app may be handling now.
   struct Running {
     AccessId id;
     Version saw;                         // the row version that the request saw when it began to run
     std::uint64_t transaction_id, turn;  // the ids of this request and of the turn's holder
     bool takes_turn, reads_only;
     RepeatId repeat;
-    Now began;
+    Now began;               // when the request began to run
     bool may_share, shares;  // Access::may_share, and whether the turn is in fact shared
     bool replays;            // the request gets a stored response
     bool is_delivery, is_exclusive;
-    RepeatId marker{};       // an id that the request shows to other accesses' conditions while it runs
+    // If set, the request only signals that something is under way for the key. A waiting request's condition
+    // can look for this id, and keep that request waiting until this one has ended.
+    RepeatId marker{};
     bool is_stale = false;   // the request saw a change that was later refused, or an erased response
     bool is_erased = false;  // the key was erased during the request; the response may hold erased data
     Parts erased_parts{};    // if has_erased(): the parts that the erasure removed
@@ -59,14 +65,19 @@ struct TurnQueue {
     bool was_read_by_api = false;  // the app has read the value by GET /v1/state while serving this request
     bool is_released = false;      // the key has been released, which only a long poll can outlast
 
-    [[nodiscard]] bool is_among(std::string_view callers) const { return is_caller(transaction_id, callers); }
+    // Whether this request is listed in a call's chain of callers (Access::callers).
+    [[nodiscard]] bool is_one_of_callers(std::string_view callers) const {
+      return is_caller(transaction_id, callers);
+    }
+    // Whether the request has erased the key itself, through one of its calls.
     [[nodiscard]] bool has_erased() const { return is_erased && changed == Changed::by_own_call; }
     // Whether the request is in a shared turn, and an unrelated request has changed the value that it saw.
     [[nodiscard]] bool is_outdated() const { return shares && changed > Changed::by_own_call; }
+    // Whether the request's change must be refused, because the key has changed meanwhile.
     [[nodiscard]] bool conflicts_with(const Change&, Version latest) const;
   };
-  struct Count {  // counts the requests that have the key's turn
-    std::size_t alone = 0, shared = 0;
+  struct TurnCount {                    // counts the requests that have the key's turn
+    std::size_t alone = 0, shared = 0;  // the requests with an unshared turn, and those in a shared turn
     bool has_exclusive = false;
 
     void add(bool shares, bool is_exclusive) {
@@ -74,8 +85,9 @@ struct TurnQueue {
       has_exclusive = has_exclusive || is_exclusive;
     }
     // Whether one more request of this kind may get the turn.
-    [[nodiscard]] bool have_room(bool shares, bool is_exclusive, const Settings&) const;
+    [[nodiscard]] bool has_room_for(bool shares, bool is_exclusive, const Settings&) const;
   };
+  // A request that waits for its turn, the row, a lookup or its condition.
   struct Waiting : Access {
     std::uint64_t read = 0;           // number of the row read that the request awaits (CacheReads); 0: none
     std::uint64_t lookup = 0;         // number of the request's response lookup; 0: none yet, or invalidated
@@ -96,13 +108,16 @@ struct TurnQueue {
   bool has_own_delivery = false;
 
   [[nodiscard]] bool is_busy() const { return !running.empty() || !waiting.empty() || has_own_delivery; }
-  [[nodiscard]] const Running* find_caller(std::string_view callers) const;
-  [[nodiscard]] Count turns() const;
-  [[nodiscard]] bool is_running(RepeatId) const;
+  [[nodiscard]] const Running* find_caller(std::string_view callers) const;  // null: none of them is running
+  [[nodiscard]] TurnCount count_turns() const;
+  [[nodiscard]] bool is_running(RepeatId) const;  // whether an attempt with this id is running
+  // Marks the callers of a change that saw an outdated value. If there are any, returns true, and the change
+  // must be refused.
   [[nodiscard]] bool mark_stale_callers(const Change&);
-  Running stop(std::vector<Running>::iterator);       // removes and returns the running request
-  void note(Changed, std::string_view callers = {});  // records a change of the value in all running requests
-  void note_erasure(std::string_view callers, const Parts& removed);
+  Running remove_running(std::vector<Running>::iterator);  // removes and returns the running request
+  // Records a change of the value in all running requests.
+  void record_value_change(Changed, std::string_view callers = {});
+  void record_erasure(std::string_view callers, const Parts& removed);
   void remove(AccessId);
 };
 
@@ -112,10 +127,10 @@ class CacheReads {
  public:
   [[nodiscard]] bool is_wanted() const { return is_wanted_; }
   [[nodiscard]] bool is_busy() const { return is_wanted_ || is_reading_; }
-  [[nodiscard]] bool has_begun(std::uint64_t read) const { return read <= begun_; }
-  [[nodiscard]] bool is_done(std::uint64_t read) const { return read <= done_; }
+  [[nodiscard]] bool has_begun(std::uint64_t read) const { return read <= last_begun_read_; }
+  [[nodiscard]] bool is_done(std::uint64_t read) const { return read <= last_done_read_; }
   // The Access::ownership for which the result of the latest read is valid.
-  [[nodiscard]] std::int64_t ownership() const { return ownership_reading_; }
+  [[nodiscard]] std::int64_t ownership() const { return current_read_ownership_; }
   // Whether a read returned an outdated row, because it ran before a write that has completed in the
   // meantime.
   [[nodiscard]] bool is_outdated(Version found, Version stored) const {
@@ -124,23 +139,26 @@ class CacheReads {
 
   // Requests a read.
   void want() { is_wanted_ = true; }
-  [[nodiscard]] std::uint64_t join_next(std::int64_t ownership);  // returns the number of the next read
-  void start();
-  void finish();  // lets the requests that wait for this read or an earlier one run
+  [[nodiscard]] std::uint64_t join_next_read(std::int64_t ownership);  // returns the number of the next read
+  void start();        // call when the requested read is sent to the store
+  void finish_read();  // lets the requests that wait for this read or an earlier one run
   // Ends a read whose row conflicts with the unstored change. Its requests wait until take_set_aside().
   void set_aside(const Row&);
   [[nodiscard]] std::optional<Row> take_set_aside();  // nullopt: there is none, or a newer read is in flight
-  void note_write() { written_since_ = true; }
-  void invalidate_current() { ownership_reading_ = 0; }
-  void invalidate_all() { ownership_wanted_ = ownership_reading_ = 0; }
+  // Call when a write of the row has completed.
+  void record_write() { written_since_ = true; }
+  // The results of the current read, or of the next one too, must not be trusted as a cached row.
+  void invalidate_current() { current_read_ownership_ = 0; }
+  void invalidate_all() { next_read_ownership_ = current_read_ownership_ = 0; }
   void clear();
 
  private:
-  std::uint64_t begun_ = 0, done_ = 0;  // the numbers of the latest reads to begin and to finish
+  // The numbers of the latest reads to begin and to finish.
+  std::uint64_t last_begun_read_ = 0, last_done_read_ = 0;
   bool is_wanted_ = false, is_reading_ = false;
   bool written_since_ = false;  // a write has completed since the read began
-  std::optional<Row> set_aside_;
-  std::int64_t ownership_wanted_ = 0, ownership_reading_ = 0;
+  std::optional<Row> set_aside_row_;
+  std::int64_t next_read_ownership_ = 0, current_read_ownership_ = 0;
 };
 
 // Tracks the writes of the row. Invariant: only one write is in flight at a time. A write that got no reply
@@ -148,7 +166,8 @@ class CacheReads {
 class RowWrites {
  public:
   [[nodiscard]] bool is_busy() const { return state_ != State::idle; }
-  [[nodiscard]] bool has_tried(Version) const;
+  [[nodiscard]] bool has_tried(Version) const;  // whether a write of this version may be stored
+  // Whether a write got no reply, so that the store may or may not have it.
   [[nodiscard]] bool in_doubt() const { return in_doubt_; }
   [[nodiscard]] Instant locked_since() const { return locked_since_; }
   [[nodiscard]] const std::string& lock_cause() const { return lock_cause_; }
@@ -156,10 +175,10 @@ class RowWrites {
   [[nodiscard]] bool want();  // returns true if the caller must add the key to a CommitQueue
   void start(Write&);         // fills in Write::had, the parts that the store already has
   // Exactly one of the next three functions must be called to end the write in flight.
-  [[nodiscard]] Version answered(const Written&);            // returns the version that the store has
-  void found_locked(const std::string& cause, Instant now);  // the write has to be retried
-  void failed();
-  void forget_tries();  // call when the store's version is known
+  [[nodiscard]] Version record_result(const Written&);            // returns the version that the store has
+  void record_row_locked(const std::string& cause, Instant now);  // the write has to be retried
+  void failed();                                                  // the write got no reply
+  void forget_tried_versions();                                   // call when the store's version is known
   void clear();
 
   // The parts that are in the store. Only valid while the row has unstored changes: Key sets this before it
@@ -169,11 +188,11 @@ class RowWrites {
  private:
   enum class State : std::uint8_t { idle, wanted, writing };
 
-  void end();
+  void end_write();
 
   State state_ = State::idle;
   // Versions of the last write and of earlier writes that got no reply. Any of them may be in the store.
-  std::vector<Version> tried_;
+  std::vector<Version> tried_versions_;
   Parts writing_parts_;           // as sent in the last write
   bool in_doubt_ = false;         // a write got no reply, so the store may or may not have its row
   Instant locked_since_ = never;  // when writes began to find the row locked; never: not locked
@@ -185,38 +204,41 @@ class RowWrites {
 class ResponseCache {
  public:
   [[nodiscard]] bool wants_lookups() const { return lookup_wanted_; }
-  [[nodiscard]] bool is_busy() const { return lookup_wanted_ || looking_up_ != 0; }
+  [[nodiscard]] bool is_busy() const { return lookup_wanted_ || lookups_in_flight_ != 0; }
   [[nodiscard]] StoredResponsePtr response_to(RepeatId) const;  // null: none is in memory
 
-  const StoredResponse& record(StoredResponsePtr, Version made);
-  void erase(Version);
-  void note_others_change(std::span<TurnQueue::Waiting>);
-  void clear() { recorded_.clear(); }
+  const StoredResponse& record(StoredResponsePtr, Version row_version);  // keeps a new response
+  void erase(Version);  // records that this row version erases all responses
+  // Forgets all responses and lookup results, because another member may have changed them.
+  void record_foreign_change(std::span<TurnQueue::Waiting>);
+  void clear() { responses_.clear(); }
 
   void want_lookups() { lookup_wanted_ = true; }
   void start_lookups(Key&, std::span<TurnQueue::Waiting>, const CacheReads&, std::vector<Lookup>& into);
+  // Passes the result of a lookup to the request that waits for it.
   void looked_up(const Lookup&, const StoredResponsePtr& found, std::span<TurnQueue::Waiting>);
-  void lookup_failed() { --looking_up_; }
+  void lookup_failed() { --lookups_in_flight_; }
 
   [[nodiscard]] std::size_t unstored_bytes(std::size_t key_bytes) const;
-  void add_unstored(Write&) const;
+  void add_unstored_to(Write&) const;
+  // Call when the store has this version. Drops the responses that every lookup will now find there.
   void confirm(Version stored, std::span<const TurnQueue::Waiting>);
   void drop_unstored();
 
  private:
-  struct Recorded {  // a response from this node's app, kept to replay it if the request is retried
+  struct RecordedResponse {  // a response from this node's app, kept to replay it if the request is retried
     StoredResponsePtr response;
-    Version made;                    // the row version that the response is stored with
+    Version row_version;             // the row version that the response is stored with
     std::uint64_t first_lookup = 0;  // number of the first lookup after the response was stored; 0: unstored
   };
 
-  std::vector<Recorded> recorded_;
-  std::uint64_t lookups_taken_ = 0;
-  std::uint64_t others_changes_ = 0;          // times that another member was found to have changed the row
-  std::optional<Version> erasure_;            // version of the latest erasure, until stored or dropped
-  std::uint64_t lookups_before_erasure_ = 0;  // lookups_taken_ when the latest erasure was stored
+  std::vector<RecordedResponse> responses_;
+  std::uint64_t lookup_batches_ = 0;          // how many batches of lookups have begun
+  std::uint64_t foreign_changes_ = 0;         // times that another member was found to have changed the row
+  std::optional<Version> unstored_erasure_;   // version of the latest erasure, until stored or dropped
+  std::uint64_t lookups_before_erasure_ = 0;  // lookup_batches_ when the latest erasure was stored
   bool lookup_wanted_ = false;
-  int looking_up_ = 0;
+  int lookups_in_flight_ = 0;
 };
 
 // Everything that is in progress for one key. Only keys that are in use have a KeyActivity.

@@ -35,15 +35,15 @@ std::string_view call_bytes(const ValuePtr& calls) {
 }
 
 // Removes one struct from the front of `bytes`. Missing bytes count as zero.
-template <class Part>
-Part take_call_part(std::string_view& bytes) {
-  Part part{};
-  bytes.remove_prefix(bytes.copy(reinterpret_cast<char*>(&part), sizeof part));
-  return part;
+template <class Struct>
+Struct take_struct(std::string_view& bytes) {
+  Struct value{};
+  bytes.remove_prefix(bytes.copy(reinterpret_cast<char*>(&value), sizeof value));
+  return value;
 }
 
-void append_call_part(std::string& bytes, const auto& part) {
-  bytes.append(reinterpret_cast<const char*>(&part), sizeof part);
+void append_struct(std::string& bytes, const auto& value) {
+  bytes.append(reinterpret_cast<const char*>(&value), sizeof value);
 }
 
 std::int64_t call_stamp_at(WallTime time) {
@@ -62,19 +62,19 @@ OwnCallId parse_call_id(std::string_view text) {
 }
 
 OwnCallId CallSlots::take(std::uint32_t key_hash, WallTime now, Rng& rng) {
-  if (last_stamp_ == 0) first_ = rng.next();
+  if (last_stamp_ == 0) first_slot_ = rng.next();
   last_stamp_ = std::max(last_stamp_ + 1, call_stamp_at(now));
-  std::uint64_t slot = first_ + (std::uint64_t{key_hash} << 32);
-  while (!taken_.insert(slot).second) ++slot;
+  std::uint64_t slot = first_slot_ + (std::uint64_t{key_hash} << 32);
+  while (!slots_in_use_.insert(slot).second) ++slot;
   return {slot, last_stamp_};
 }
 
 FoundCall find_call(const ValuePtr& calls, OwnCallId id) {
   using enum FoundCall::Is;
   std::string_view rest = call_bytes(calls);
-  const auto dropped = take_call_part<DroppedCalls>(rest);
+  const auto dropped = take_struct<DroppedCalls>(rest);
   while (!rest.empty()) {
-    const auto record = take_call_part<CallRecord>(rest);
+    const auto record = take_struct<CallRecord>(rest);
     if (record.slot != id.slot || record.stamp < id.stamp) continue;
     if (record.stamp > id.stamp) return {unknown};
     return {record.has_result != 0 ? done : voided, {record.first, record.second}};
@@ -90,30 +90,30 @@ ValuePtr with_call(const ValuePtr& calls, OwnCallId id, std::optional<CallResult
   std::string_view rest = call_bytes(calls);
   std::string bytes;
   bytes.reserve(sizeof(DroppedCalls) + rest.size() + sizeof added);
-  append_call_part(bytes, take_call_part<DroppedCalls>(rest));
+  append_struct(bytes, take_struct<DroppedCalls>(rest));
   while (!rest.empty()) {
-    if (const auto record = take_call_part<CallRecord>(rest); record.slot != id.slot)
-      append_call_part(bytes, record);
+    if (const auto record = take_struct<CallRecord>(rest); record.slot != id.slot)
+      append_struct(bytes, record);
     else
       added.repeat_stamp = std::max(added.repeat_stamp, record.repeat_stamp);
   }
-  append_call_part(bytes, added);
+  append_struct(bytes, added);
   return Value::make(bytes);
 }
 
 ValuePtr without_old_calls(const ValuePtr& calls, WallTime now) {
   std::string_view kept = call_bytes(calls);
-  auto dropped = take_call_part<DroppedCalls>(kept);
+  auto dropped = take_struct<DroppedCalls>(kept);
   const std::size_t size_before = kept.size();
   for (std::string_view rest = kept; !rest.empty(); kept = rest) {
-    const auto record = take_call_part<CallRecord>(rest);
+    const auto record = take_struct<CallRecord>(rest);
     const bool fits = kept.size() <= limits::recent_calls * sizeof record;
     if (fits && record.stamp > call_stamp_at(now - limits::recent_call_time)) break;
     dropped = {std::max(dropped.stamp, record.stamp), std::max(dropped.repeat_stamp, record.repeat_stamp)};
   }
   if (kept.size() == size_before) return calls;
   std::string bytes;
-  append_call_part(bytes, dropped);
+  append_struct(bytes, dropped);
   return Value::make(bytes.append(kept));
 }
 

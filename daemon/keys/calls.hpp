@@ -33,12 +33,12 @@ struct OwnCallId {
 class CallSlots {
  public:
   [[nodiscard]] OwnCallId take(std::uint32_t key_hash, WallTime now, Rng&);  // returns an id in a free slot
-  void release(OwnCallId id) { taken_.erase(id.slot); }
+  void release(OwnCallId id) { slots_in_use_.erase(id.slot); }
 
  private:
-  std::uint64_t first_ = 0;  // the base of all slot numbers; drawn at random for the first call
+  std::uint64_t first_slot_ = 0;  // the base of all slot numbers; drawn at random for the first call
   std::int64_t last_stamp_ = 0;
-  boost::unordered_flat_set<std::uint64_t> taken_;
+  boost::unordered_flat_set<std::uint64_t> slots_in_use_;
 };
 
 // Two numbers that are stored with a call, so that its response can be rebuilt for a retry. Their meaning

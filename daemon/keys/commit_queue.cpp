@@ -32,19 +32,19 @@ void StoreStatus::end_batch(const Batch& batch, Instant now) {
   if (batch.retries_locked && retry_at.load() != never) retry_at = now + lock_retry_delay;
 }
 
-void CommitQueue::retry_soon(Instant now) {
+void CommitQueue::schedule_lock_retry(Instant now) {
   server_.retry_at = std::min(server_.retry_at.load(), now + store_.lock_retry_delay);
 }
 
 void CommitQueue::add_locked(Key& key, Instant now) {
-  locked_.push_back(&key);
-  retry_soon(now);
+  locked_keys_.push_back(&key);
+  schedule_lock_retry(now);
 }
 
 std::size_t CommitQueue::take(Batch& batch, Instant now) {
-  std::vector<Key*>& writing = writing_[batch.writer];
+  std::vector<Key*>& writing = keys_in_flight_[batch.writer];
   RINGSIDE_ASSERT(writing.empty());
-  std::vector<Key*>& from = batch.retries_locked ? locked_ : waiting_;
+  std::vector<Key*>& from = batch.retries_locked ? locked_keys_ : waiting_keys_;
   for (Key* key : from) {
     const std::size_t bytes = batch.bytes + key->write_bytes();
     if (bytes > store_.batch_bytes && !batch.writes.empty()) break;
@@ -54,25 +54,25 @@ std::size_t CommitQueue::take(Batch& batch, Instant now) {
     writing.push_back(key);
   }
   from.erase(from.begin(), from.begin() + std::ssize(writing));
-  if (!locked_.empty()) retry_soon(now);
+  if (!locked_keys_.empty()) schedule_lock_retry(now);
   if (!writing.empty()) server_.writing_since[batch.writer] = now;
   return writing.size();
 }
 
 std::vector<Key*> CommitQueue::written(std::size_t writer) {
   server_.writing_since[writer] = server_.writes_fail_since = never;
-  return std::exchange(writing_[writer], {});
+  return std::exchange(keys_in_flight_[writer], {});
 }
 
 std::vector<Key*> CommitQueue::failed(std::size_t writer, Instant now) {
   const Instant since = server_.writing_since[writer].exchange(never);
   server_.writes_fail_since = std::min({server_.writes_fail_since.load(), since, now});
-  return std::exchange(writing_[writer], {});
+  return std::exchange(keys_in_flight_[writer], {});
 }
 
 std::size_t CommitQueue::size() const {
-  std::size_t sum = waiting_.size() + locked_.size();
-  for (const auto& batch : writing_) sum += batch.size();
+  std::size_t sum = waiting_keys_.size() + locked_keys_.size();
+  for (const auto& batch : keys_in_flight_) sum += batch.size();
   return sum;
 }
 

@@ -64,6 +64,7 @@ struct StoreStatus {
     return map[static_cast<std::size_t>(ring::slice_of(hash))];
   }
   [[nodiscard]] ring::Slices slices_of(ServerId) const;
+  // Whether an operation that began at `since` has exceeded the timeout.
   [[nodiscard]] bool is_late(Instant since, Instant now) const {
     return since != never && now - since > timeout;
   }
@@ -81,6 +82,7 @@ struct StoreStatus {
   [[nodiscard]] bool cannot_read(Instant now, ServerId server = 0) const {
     return servers[server].read_failed || is_read_late(now, server);
   }
+  // Whether the server of the key with this hash is down.
   [[nodiscard]] bool is_down_for(std::uint32_t hash) const { return servers[server_of(hash)].is_down; }
   [[nodiscard]] bool cannot_write(Instant now, ServerId = 0) const;
   // Returns an empty batch. If `retries_locked` is set, fill it from all shards, since any of them may have
@@ -95,8 +97,8 @@ class CommitQueue {
  public:
   CommitQueue(StoreStatus& store, ServerId server) : store_(store), server_(store.servers[server]) {}
 
-  void add(Key& key) { waiting_.push_back(&key); }
-  void add_locked(Key&, Instant now);
+  void add(Key& key) { waiting_keys_.push_back(&key); }
+  void add_locked(Key&, Instant now);  // queues a key whose row was locked, for a later retry
 
   // Adds the oldest changes that fit to the batch, and returns their number.
   std::size_t take(Batch&, Instant now);
@@ -104,16 +106,16 @@ class CommitQueue {
   [[nodiscard]] std::vector<Key*> written(std::size_t writer);
   [[nodiscard]] std::vector<Key*> failed(std::size_t writer, Instant now);
 
-  [[nodiscard]] std::span<Key* const> waiting() const { return waiting_; }
+  [[nodiscard]] std::span<Key* const> waiting() const { return waiting_keys_; }
   [[nodiscard]] std::size_t size() const;
 
  private:
-  void retry_soon(Instant now);
+  void schedule_lock_retry(Instant now);
 
   const StoreStatus& store_;
   ServerStatus& server_;
-  std::vector<Key*> waiting_, locked_;
-  std::array<std::vector<Key*>, limits::store_writers> writing_;
+  std::vector<Key*> waiting_keys_, locked_keys_;
+  std::array<std::vector<Key*>, limits::store_writers> keys_in_flight_;
 };
 
 }  // namespace ringside::keys

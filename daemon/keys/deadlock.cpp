@@ -11,7 +11,7 @@ namespace ringside::keys {
 namespace {
 
 // Limits on a WaitPath's length and on the paths per request. A larger deadlock is ended only by timeouts.
-constexpr std::size_t longest = 16, most = 8;
+constexpr std::size_t max_path_length = 16, max_paths = 8;
 
 }  // namespace
 
@@ -19,14 +19,14 @@ void CallWaits::set(std::uint64_t caller, std::uint64_t call, WaitPaths paths) {
   auto [at, end] = waits_.equal_range(caller);
   while (at != end && at->second.call != call) ++at;
   if (at != end) at = waits_.erase(at);
-  if (!paths.empty()) waits_.emplace_hint(at, caller, Waiting{call, std::move(paths)});
+  if (!paths.empty()) waits_.emplace_hint(at, caller, WaitingCall{call, std::move(paths)});
 }
 
 WaitPaths CallWaits::of(std::uint64_t transaction_id) const {
   WaitPaths found;
   for (auto [at, end] = waits_.equal_range(transaction_id); at != end; ++at)
     for (const WaitPath& path : at->second.paths) {
-      if (found.size() == most) return found;
+      if (found.size() == max_paths) return found;
       found.push_back(path);
     }
   return found;
@@ -35,18 +35,18 @@ WaitPaths CallWaits::of(std::uint64_t transaction_id) const {
 // If there are too many paths, those of requests that aren't waiting for anything are dropped first, because
 // they can't be part of a cycle.
 WaitPaths CallWaits::from(std::span<const Hold> holds) const {
-  WaitPaths all;
+  WaitPaths result;
   for (const Hold& hold : holds)
     for (WaitPath& path : of(hold.transaction_id)) {
       path.erase(std::ranges::find(path, hold.transaction_id, &Hold::transaction_id), path.end());
       path.insert(path.begin(), hold);
-      if (path.size() > longest) path.resize(longest);
-      all.push_back(std::move(path));
+      if (path.size() > max_path_length) path.resize(max_path_length);
+      result.push_back(std::move(path));
     }
   for (const Hold& hold : holds)
-    if (of(hold.transaction_id).empty()) all.push_back({hold});
-  if (all.size() > most) all.resize(most);
-  return all;
+    if (of(hold.transaction_id).empty()) result.push_back({hold});
+  if (result.size() > max_paths) result.resize(max_paths);
+  return result;
 }
 
 // All calls in a cycle must agree on which one is refused, so they pick the call whose caller has the highest

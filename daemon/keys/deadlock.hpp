@@ -28,6 +28,7 @@ struct Hold {
 using WaitPath = std::vector<Hold>;
 using WaitPaths = std::vector<WaitPath>;
 
+// Records what the calls made by this member's requests are waiting for.
 class CallWaits {
  public:
   // Sets the current wait paths of a call made by the request `caller`. Empty `paths`: the call no longer
@@ -40,11 +41,11 @@ class CallWaits {
   [[nodiscard]] WaitPaths from(std::span<const Hold>) const;
 
  private:
-  struct Waiting {
+  struct WaitingCall {
     std::uint64_t call;
     WaitPaths paths;
   };
-  std::multimap<std::uint64_t, Waiting> waits_;  // by caller
+  std::multimap<std::uint64_t, WaitingCall> waits_;  // by caller
 };
 
 // The result of find_deadlock().

@@ -3,6 +3,9 @@
 // at a time. A *delivery* is a stored request that ringside retries until it succeeds, and its *receipt* is
 // the record that stops it from running twice. A *fence* is an increment of the row's version, which makes a
 // late write by the former owner fail.
+//
+// A *condition* is something that a request waits for besides its turn. A *part* is the data that one feature
+// keeps in the row.
 #include "daemon/keys/key.hpp"
 
 #include <algorithm>
@@ -16,7 +19,7 @@ namespace ringside::keys {
 constexpr Version latest_version{std::numeric_limits<std::int64_t>::max()};
 namespace {
 
-std::unique_ptr<ResponseIds> all_responses(std::span<const ResponseId> list, WallTime now) {
+std::unique_ptr<ResponseIds> complete_response_ids(std::span<const ResponseId> list, WallTime now) {
   auto ids = std::make_unique<ResponseIds>(Version());
   ids->add_stored(Version(), {list, now});
   return ids;
@@ -72,7 +75,7 @@ Begun Key::begin(Access access, Now now, StateSnapshot& snapshot, KeyContext& co
   const bool has_row = pending.read == 0 && handover != Handover::awaited;
   if (pending.repeat && has_row) pending.response = activity->repeats.response_to(pending.repeat);
   if (pending.response) pending.takes_turn = false;
-  const bool is_decided =
+  const bool is_replay_decided =
       !pending.repeat || pending.response || (!needs_lookup && !activity->queue.is_running(pending.repeat));
 
   // Requests that are held back by their condition must not block other requests, least of all those that they
@@ -81,16 +84,18 @@ Begun Key::begin(Access access, Now now, StateSnapshot& snapshot, KeyContext& co
     return each.takes_turn && !each.is_held_back;
   });
   const bool is_next = queued == 0 || context.settings.concurrency == 0;
-  if (is_decided && has_row &&
-      (!pending.takes_turn || (is_next && activity->queue.turns().have_room(
-                                              shares(pending), pending.is_exclusive, context.settings))) &&
+  if (is_replay_decided && has_row &&
+      (!pending.takes_turn ||
+       (is_next && activity->queue.count_turns().has_room_for(would_share_turn(pending), pending.is_exclusive,
+                                                              context.settings))) &&
       !is_held_back(pending)) {
-    run(pending, now, snapshot);
+    start_request(pending, now, snapshot);
     return Begun::runs;
   }
-  const auto rivals =
+  const auto queue_length =
       pending.condition ? std::ranges::count_if(activity->queue.waiting, &Access::takes_turn) : queued;
-  if (pending.takes_turn && std::cmp_greater_equal(rivals, context.settings.queue)) return Begun::queue_full;
+  if (pending.takes_turn && std::cmp_greater_equal(queue_length, context.settings.queue))
+    return Begun::queue_full;
   if (needs_lookup && pending.read == 0) want_lookup(pending, context);
   auto& waiting = activity->queue.waiting;
   waiting.insert(std::ranges::upper_bound(waiting, pending.arrived, {}, &Access::arrived),
@@ -114,7 +119,7 @@ bool Key::is_valid_for(const Access& access, const Settings& settings) const {
   return known && access.ownership != 0 && ownership == access.ownership && handover == Handover::done;
 }
 
-void Key::run(TurnQueue::Waiting& access, Now now, StateSnapshot& snapshot) {
+void Key::start_request(TurnQueue::Waiting& access, Now now, StateSnapshot& snapshot) {
   snapshot = {row.value_version, row.value_at(now.wall), row.alarm, access.unchecked,
               std::move(access.response)};
   snapshot.has_row = row.version != Version();
@@ -125,17 +130,17 @@ void Key::run(TurnQueue::Waiting& access, Now now, StateSnapshot& snapshot) {
     snapshot.responses = responses->use(name.size(), now.wall);
   snapshot.has_expired = snapshot.value != row.value;
   snapshot.joins_turn =
-      shares(access) && std::ranges::any_of(activity->queue.running, &TurnQueue::Running::shares);
+      would_share_turn(access) && std::ranges::any_of(activity->queue.running, &TurnQueue::Running::shares);
   activity->queue.running.push_back(
       {access.id, row.version, access.transaction_id, access.turn, access.takes_turn, access.reads_only,
-       access.repeat, now, access.may_share, shares(access) || access.has_sharing_caller,
+       access.repeat, now, access.may_share, would_share_turn(access) || access.has_sharing_caller,
        snapshot.response != nullptr, access.is_delivery, access.is_exclusive, access.marker});
 }
 
 // Starts the waiting requests that can run now. A request that awaits a read or lookup keeps its queue place.
 void Key::give_turns(Now now, KeyContext& context) {
   if (activity->queue.waiting.empty() || handover == Handover::awaited) return;
-  TurnQueue::Count turns = activity->queue.turns();
+  TurnQueue::TurnCount turns = activity->queue.count_turns();
   bool queued = false;
   std::erase_if(activity->queue.waiting, [&](TurnQueue::Waiting& next) {
     const bool is_next = !queued || context.settings.concurrency == 0;
@@ -159,16 +164,17 @@ void Key::give_turns(Now now, KeyContext& context) {
       ready = next.response || (is_new && !activity->queue.is_running(next.repeat));
       if (awaits_sizes && !next.response) ready = false;
     }
-    const bool free =
-        !next.takes_turn || (is_next && turns.have_room(shares(next), next.is_exclusive, context.settings));
-    if (!ready || !free) {
+    const bool has_room =
+        !next.takes_turn ||
+        (is_next && turns.has_room_for(would_share_turn(next), next.is_exclusive, context.settings));
+    if (!ready || !has_room) {
       queued = queued || next.takes_turn;
       return false;
     }
     if (is_held_back(next)) return false;
-    if (next.takes_turn) turns.add(shares(next), next.is_exclusive);
+    if (next.takes_turn) turns.add(would_share_turn(next), next.is_exclusive);
     StateSnapshot snapshot;
-    run(next, now, snapshot);
+    start_request(next, now, snapshot);
     context.events.emplace_back(Runs{next.id, std::move(snapshot)});
     return true;
   });
@@ -177,7 +183,7 @@ void Key::give_turns(Now now, KeyContext& context) {
 Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& context) {
   const auto at = std::ranges::find(activity->queue.running, id, &TurnQueue::Running::id);
   RINGSIDE_ASSERT(at != activity->queue.running.end() && (context.settings.stored || change == nullptr));
-  const TurnQueue::Running run = activity->queue.stop(at);
+  const TurnQueue::Running run = activity->queue.remove_running(at);
 
   const bool sets_value = change != nullptr && change->value;
   if (run.may_share && sets_value) last_read_changed_value = true;
@@ -190,7 +196,7 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
   } else if (change != nullptr && run.conflicts_with(*change, row.version)) {
     const bool by_own_call = run.changed == TurnQueue::Changed::by_own_call && !run.is_erased;
     committed = by_own_call ? Committed::changed_by_own_call : Committed::changed;
-  } else if (change != nullptr && !apply(*change, run, now, context)) {
+  } else if (change != nullptr && !apply_change(*change, run, now, context)) {
     committed = Committed::changed;
   } else if (change != nullptr) {
     if (has_unstored()) {
@@ -208,7 +214,7 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
 }
 
 // Returns false and changes nothing if the change is a duplicate call, or if one of its operations is stale.
-bool Key::apply(const Change& change, const TurnQueue::Running& run, Now now, KeyContext& context) {
+bool Key::apply_change(const Change& change, const TurnQueue::Running& run, Now now, KeyContext& context) {
   RINGSIDE_ASSERT(!change.erases || (change.value && *change.value == nullptr));
   if (change.call && find_call(row.calls, change.call).is != FoundCall::Is::fresh) return false;
 
@@ -241,7 +247,7 @@ void Key::change_row(Draft&& draft, Now now, KeyContext& context) {
   if (change.call) row.calls = with_call(row.calls, change.call, result_of_call(draft));
   if (row.calls) row.calls = without_old_calls(row.calls, now.wall);
   if (change.erases) {
-    activity->queue.note_erasure(change.callers, row.parts);
+    activity->queue.record_erasure(change.callers, row.parts);
     activity->repeats.erase(row.version);
     if (responses) responses->erase();
   }
@@ -262,14 +268,14 @@ void Key::change_row(Draft&& draft, Now now, KeyContext& context) {
   if (change.alarm || row.alarm == WallTime{})
     row.alarm_trace = row.alarm == WallTime{} || change.span.empty() ? nullptr : Value::make(change.span);
   if (change.value) {
-    activity->queue.note(TurnQueue::Changed::here, change.callers);
+    activity->queue.record_value_change(TurnQueue::Changed::here, change.callers);
     const TurnQueue::Running* const caller = activity->queue.find_caller(change.callers);
     if (caller != nullptr && caller->may_share) last_read_changed_value = true;
   }
   if (change.response) {
     const StoredResponse& kept =
         activity->repeats.record(run.is_erased ? erased(*change.response) : change.response, row.version);
-    if (!responses) responses = all_responses({}, now.wall);
+    if (!responses) responses = complete_response_ids({}, now.wall);
     responses->add({kept.id, kept.expires, kept.response.size()}, now.wall);
   }
   want_write(context);
@@ -357,7 +363,7 @@ void Key::want_read(KeyContext& context) {
 }
 
 void Key::want_read(TurnQueue::Waiting& access, KeyContext& context) {
-  access.read = activity->cache.join_next(access.ownership);
+  access.read = activity->cache.join_next_read(access.ownership);
   want_read(context);
 }
 
@@ -370,13 +376,13 @@ void Key::read(const Loaded& loaded, Now now, KeyContext& context) {
   const bool is_older = activity->cache.is_outdated(found.version, stored);
   if (!has_unstored() && !is_older) {
     take(found, activity->cache.ownership(), now.wall, context);
-    take_responses(loaded.responses, now.wall);
+    adopt_response_list(loaded.responses, now.wall);
     fence(now, context);
   }
   // If the store's row has a version unknown to this node, the unstored change conflicts with it. Waiting
   // requests must not see that change, so they wait until written() has the write's result.
   if (is_older || found.version == stored || activity->writes.has_tried(found.version))
-    activity->cache.finish();
+    activity->cache.finish_read();
   else
     activity->cache.set_aside(found);
   give_turns(now, context);
@@ -390,7 +396,7 @@ void Key::read_failed(Now now, KeyContext& context) {
     if (!next.unchecked) context.events.emplace_back(Refused{next.id});
     return !next.unchecked;
   });
-  activity->cache.finish();
+  activity->cache.finish_read();
   give_turns(now, context);
 }
 
@@ -419,7 +425,7 @@ void Key::check_for_loss(Version found, WallTime now, KeyContext& context) const
 
 // Any member may delete the value from now on, which determines the earliest time at which the tombstone can
 // be removed. One hour is subtracted to allow for clock skew.
-void Key::note_stored(Version version, WallTime now) {
+void Key::set_stored_version(Version version, WallTime now) {
   stored = version;
   const WallTime ends = row.expires == WallTime{} ? now : std::min(row.expires, now);
   kept_until =
@@ -427,24 +433,24 @@ void Key::note_stored(Version version, WallTime now) {
 }
 
 // Replaces the cached row with the store's row.
-void Key::take(const Row& found, std::int64_t valid_in, WallTime now, KeyContext& context) {
+void Key::take(const Row& found, std::int64_t valid_for_ownership, WallTime now, KeyContext& context) {
   check_for_loss(found.version, now, context);
   if (row.version != found.version) {
-    activity->queue.note(TurnQueue::Changed::elsewhere);
+    activity->queue.record_value_change(TurnQueue::Changed::elsewhere);
     // The other member's change may have added or erased stored responses, so they are looked up again.
     responses = std::make_unique<ResponseIds>(found.version);
-    activity->repeats.note_others_change(activity->queue.waiting);
+    activity->repeats.record_foreign_change(activity->queue.waiting);
   }
   row = found;
-  note_stored(found.version, now);
-  ownership = valid_in;
+  set_stored_version(found.version, now);
+  ownership = valid_for_ownership;
   known = true;
 }
 
 // Call after take(), with the list that was read together with the row.
-void Key::take_responses(const ResponseList& list, WallTime now) {
+void Key::adopt_response_list(const ResponseList& list, WallTime now) {
   if (list)
-    responses = list->empty() ? nullptr : all_responses(*list, now);
+    responses = list->empty() ? nullptr : complete_response_ids(*list, now);
   else if (!responses)
     responses = std::make_unique<ResponseIds>(row.version);
 }
@@ -488,26 +494,26 @@ std::size_t Key::write_bytes() const {
 Write Key::start_write() {
   Write write{.key = name, .row = row, .was = stored};
   activity->writes.start(write);
-  activity->repeats.add_unstored(write);
+  activity->repeats.add_unstored_to(write);
   return write;
 }
 
 void Key::written(const Written& result, Now now, KeyContext& context) {
-  activity->cache.note_write();
+  activity->cache.record_write();
   const bool in_doubt = activity->writes.in_doubt(),
              is_late = context.store.is_late(activity->writes.locked_since(), now.steady);
   // A locked row is retried until the timeout. If `in_doubt`, it is retried forever, because an earlier write
   // that got no reply may still commit.
   if (result.obstacle == Obstacle::locked && (in_doubt || !is_late)) {
-    activity->writes.found_locked(result.cause, now.steady);
-    if (is_late) settle_all(CommitResult::late, result.cause, context);
+    activity->writes.record_row_locked(result.cause, now.steady);
+    if (is_late) fail_waiting_responses(CommitResult::late, result.cause, context);
     return context.queue(context.store.server_of(hash)).commits.add_locked(*this, now.steady);
   }
 
-  const Version has = activity->writes.answered(result);
+  const Version has = activity->writes.record_result(result);
   if (result.was_missing && activity->writes.has_tried(has)) check_for_loss({}, now.wall, context);
   if (activity->writes.has_tried(has))
-    confirm(has, now.wall, context);
+    confirm_stored(has, now.wall, context);
   else if (result.obstacle == Obstacle::none)  // another member has changed the key
     drop_changes(result.now, in_doubt ? CommitResult::unsure : CommitResult::refused, {}, now.wall, context);
   else
@@ -528,18 +534,18 @@ void Key::write_failed(KeyContext& context) {
   want_write(context);
 }
 
-void Key::settle_all(CommitResult result, const std::string& cause, KeyContext& context) {
+void Key::fail_waiting_responses(CommitResult result, const std::string& cause, KeyContext& context) {
   activity->gate.fail_responses(result, cause, context.events);
 }
 
 // Records that the store has `version`, and releases the responses that waited for it or an earlier version.
-void Key::confirm(Version version, WallTime now, KeyContext& context) {
-  note_stored(version, now);
+void Key::confirm_stored(Version version, WallTime now, KeyContext& context) {
+  set_stored_version(version, now);
   if (handover == Handover::fencing) handover = Handover::done;
   Parts& stored_parts = activity->writes.stored_parts;
   row.parts = row.parts.trimmed(stored_parts, version);
   if (has_unstored()) stored_parts = stored_parts.trimmed(stored_parts, version);
-  activity->writes.forget_tries();
+  activity->writes.forget_tried_versions();
   activity->repeats.confirm(version, activity->queue.waiting);
   // A response may have seen a later version that the store has since lost. That version will never be confirmed.
   activity->gate.open(*this, has_unstored() ? version : latest_version, context.events);
@@ -548,8 +554,8 @@ void Key::confirm(Version version, WallTime now, KeyContext& context) {
 // Discards the unstored changes, marks the requests that saw them as stale, and adopts the store's row.
 void Key::drop_changes(const Row& found, CommitResult result, const std::string& cause, WallTime now,
                        KeyContext& context) {
-  activity->writes.forget_tries();
-  settle_all(result, cause, context);
+  activity->writes.forget_tried_versions();
+  fail_waiting_responses(result, cause, context);
   for (auto& run : activity->queue.running) run.is_stale = run.is_stale || run.saw.count() > stored.count();
   activity->repeats.drop_unstored();
   // Ownership 0 forces a new read, because another member may also be serving the key.

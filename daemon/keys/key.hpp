@@ -39,10 +39,10 @@ namespace ringside::keys {
 // The operations that one table has queued for one store server.
 struct ServerQueue {
   CommitQueue commits;
-  std::vector<Key*> to_read{}, to_look_up{};
-  std::vector<std::string> to_verify{};  // keys whose cached rows are to be compared with the store
-  std::vector<Key*> reading{};           // the batch in flight is either this or `looking_up`
-  std::vector<Lookup> looking_up{};
+  std::vector<Key*> to_read{}, to_look_up{};  // keys that need their row, or stored responses
+  std::vector<std::string> to_verify{};       // keys whose cached rows are to be compared with the store
+  std::vector<Key*> reading{};                // the batch in flight is either this or `looking_up`
+  std::vector<Lookup> looking_up{};           // the lookups of stored responses that are in flight
 };
 
 // State shared by the keys of one table. Keys queue their store operations and events here for the table.
@@ -52,7 +52,7 @@ struct KeyContext {
   Rng rng;
   std::deque<ServerQueue> queues{};  // by ServerId; a deque, because it may grow while a queue is in use
   std::vector<Event> events{};
-  std::vector<Loss> losses{};
+  std::vector<Loss> losses{};  // confirmed changes that the store turned out to have lost
   std::vector<PartType*> part_types{};
 
   [[nodiscard]] ServerQueue& queue(ServerId);
@@ -116,9 +116,10 @@ struct Key {
   Handover handover = Handover::done;
   std::unique_ptr<Attachment> attachments{};  // a linked list, with at most one of each type
 
-  std::unique_ptr<KeyActivity> activity{};                        // null: not in use
-  boost::intrusive::list_member_hook<> by_use{}, by_residence{};  // hooks for the table's lists
+  std::unique_ptr<KeyActivity> activity{};                            // null: not in use
+  boost::intrusive::list_member_hook<> use_hook{}, residence_hook{};  // hooks for the table's lists
 
+  // Whether the row has changes that the store hasn't confirmed.
   [[nodiscard]] bool has_unstored() const { return row.version != stored; }
   // Whether the record must stay in memory even if its row is evicted.
   [[nodiscard]] bool is_resident() const { return handover != Handover::done || attachments; }
@@ -152,48 +153,52 @@ struct Key {
 
   // --- reads. Call give_turns() after the last looked_up() or lookup_failed() of a batch.
   void start_read();
-  void read(const Loaded&, Now, KeyContext&);
+  void read(const Loaded&, Now, KeyContext&);  // reports the row that the store has returned
   void read_failed(Now, KeyContext&);
-  void reads_are_late(Now, KeyContext&);
-  void want_read(KeyContext&);  // reads the row although no request waits for it
+  void reads_are_late(Now, KeyContext&);  // refuses the requests that wait for an overdue read
+  void want_read(KeyContext&);            // reads the row although no request waits for it
   void start_lookups(std::vector<Lookup>& into);
+  // Reports a lookup's result; null: nothing was found.
   void looked_up(const Lookup&, const StoredResponsePtr&);
   void lookup_failed(const Lookup&, KeyContext&);
 
   // --- writes
-  [[nodiscard]] std::size_t write_bytes() const;
+  [[nodiscard]] std::size_t write_bytes() const;  // the approximate size of the next write
   [[nodiscard]] Write start_write();
-  void written(const Written&, Now, KeyContext&);
+  void written(const Written&, Now, KeyContext&);  // reports the result of start_write()
   void write_failed(KeyContext&);
   // Ends all responses that wait for the store with this result.
-  void settle_all(CommitResult, const std::string& cause, KeyContext&);
+  void fail_waiting_responses(CommitResult, const std::string& cause, KeyContext&);
 
  private:
+  // Whether the cached row may be used without reading the store.
   [[nodiscard]] bool is_valid_for(const Access&, const Settings&) const;
   // Whether the access waits for its Access::condition.
   [[nodiscard]] bool is_held_back(TurnQueue::Waiting&) const;
-  [[nodiscard]] bool shares(const Access& access) const {
+  [[nodiscard]] bool would_share_turn(const Access& access) const {
     return access.may_share && !last_read_changed_value;
   }
   [[nodiscard]] bool may_have_response(const Access& access, WallTime now) const {
     return (responses && responses->may_have(access.repeat, now)) ||
            (access.is_delivery && is_late(access.repeat, now));
   }
-  void run(TurnQueue::Waiting&, Now, StateSnapshot&);
-  [[nodiscard]] bool apply(const Change&, const TurnQueue::Running&, Now, KeyContext&);
+  void start_request(TurnQueue::Waiting&, Now, StateSnapshot&);
+  // Returns false and changes nothing if the change is a duplicate call, or has a stale operation.
+  [[nodiscard]] bool apply_change(const Change&, const TurnQueue::Running&, Now, KeyContext&);
   void change_row(Draft&&, Now, KeyContext&);
+  // These three queue a store operation for the key, unless it is queued already.
   void want_read(TurnQueue::Waiting&, KeyContext&);
   void want_lookup(TurnQueue::Waiting&, KeyContext&);
   void want_write(KeyContext&);
   void fence(Now, KeyContext&);  // increments the row's version, so that a late write fails
   [[nodiscard]] ServerQueue& reads_queue(KeyContext&);
-  void confirm(Version, WallTime now, KeyContext&);  // records that the store has this version
+  void confirm_stored(Version, WallTime now, KeyContext&);  // records that the store has this version
   void drop_changes(const Row& found, CommitResult, const std::string& cause, WallTime now, KeyContext&);
   // Replaces the cached row with the store's row.
-  void take(const Row&, std::int64_t valid_in, WallTime now, KeyContext&);
+  void take(const Row&, std::int64_t valid_for_ownership, WallTime now, KeyContext&);
   void check_for_loss(Version found, WallTime now, KeyContext&) const;
-  void note_stored(Version, WallTime now);
-  void take_responses(const ResponseList&, WallTime now);
+  void set_stored_version(Version, WallTime now);
+  void adopt_response_list(const ResponseList&, WallTime now);
 };
 
 }  // namespace ringside::keys

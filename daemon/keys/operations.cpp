@@ -4,18 +4,18 @@
 
 namespace ringside::keys {
 
-void Operations::link(std::unique_ptr<List> list) {
-  list->next = std::move(first_);
-  first_ = std::move(list);
+void Operations::prepend_list(std::unique_ptr<List> list) {
+  list->next = std::move(first_list_);
+  first_list_ = std::move(list);
 }
 
 void Operations::append(Operations later) {
-  while (std::unique_ptr<List> list = std::move(later.first_)) {
-    later.first_ = std::move(list->next);
-    if (List* const own = find(list->type))
-      own->append(*list);
+  while (std::unique_ptr<List> list = std::move(later.first_list_)) {
+    later.first_list_ = std::move(list->next);
+    if (List* const existing = find(list->type))
+      existing->append(*list);
     else
-      link(std::move(list));
+      prepend_list(std::move(list));
   }
 }
 

@@ -1,6 +1,7 @@
 // An *operation* is one thing that a request does to a part of its key (the data that one feature keeps
 // there), such as appending to it. Each feature defines a plain struct or variant for its operations. API
-// calls and effects both parse into that type, and the feature's PartType applies it (part_type.hpp). Pure.
+// calls and effects (instructions in the app's response) both parse into that type, and the feature's
+// PartType applies it (part_type.hpp). Pure.
 #pragma once
 
 #include <memory>
@@ -16,10 +17,11 @@ namespace ringside::keys {
 class Operations {
  public:
   Operations() = default;
-  Operations(const Operations& other) : first_(other.first_ ? other.first_->copy() : nullptr) {}
+  Operations(const Operations& other)
+      : first_list_(other.first_list_ ? other.first_list_->copy() : nullptr) {}
   Operations(Operations&&) = default;
   Operations& operator=(Operations other) {
-    first_ = std::move(other.first_);
+    first_list_ = std::move(other.first_list_);
     return *this;
   }
 
@@ -37,15 +39,16 @@ class Operations {
 
   template <class T>
   void add(T operation) {
-    if (!find(type_tag<T>)) link(std::make_unique<ListOf<T>>());
+    if (!find(type_tag<T>)) prepend_list(std::make_unique<ListOf<T>>());
     static_cast<ListOf<T>*>(find(type_tag<T>))->items.push_back(std::move(operation));
   }
   void append(Operations later);
 
-  [[nodiscard]] bool empty() const { return !first_; }
-  [[nodiscard]] bool has_several_types() const { return first_ && first_->next; }
+  [[nodiscard]] bool empty() const { return !first_list_; }
+  [[nodiscard]] bool has_several_types() const { return first_list_ && first_list_->next; }
 
  private:
+  // The operations of one type, as a node in a linked list of types.
   struct List {
     explicit List(TypeTag of) : type(of) {}
     virtual ~List() = default;
@@ -73,13 +76,13 @@ class Operations {
   };
 
   [[nodiscard]] List* find(TypeTag type) const {
-    List* list = first_.get();
+    List* list = first_list_.get();
     while (list != nullptr && list->type != type) list = list->next.get();
     return list;
   }
-  void link(std::unique_ptr<List>);
+  void prepend_list(std::unique_ptr<List>);
 
-  std::unique_ptr<List> first_;
+  std::unique_ptr<List> first_list_;
 };
 
 // Returns Operations that consist of just this one.

@@ -28,8 +28,9 @@ using ActionPtr = std::unique_ptr<Action>;
 // The responses and actions of one key that are waiting for the store, in the order of their commits.
 class OutputGate {
  public:
-  void hold(Version version, AccessId response) { waiting_.push_back({version, response}); }
-  void hold(Version version, ActionPtr action) { waiting_.push_back({version, std::move(action)}); }
+  // Holds back a response or an action until the store has `version`.
+  void hold(Version version, AccessId response) { held_outputs_.push_back({version, response}); }
+  void hold(Version version, ActionPtr action) { held_outputs_.push_back({version, std::move(action)}); }
   void remove(AccessId response);  // does nothing if the response isn't waiting
 
   // Lets through whatever waits for `stored` or an earlier version. Each response gets a Settled event.
@@ -39,16 +40,16 @@ class OutputGate {
   // Call after fail_responses(), when the unstored changes are discarded.
   void drop_actions(Key&, bool may_be_stored);
 
-  [[nodiscard]] bool empty() const { return waiting_.empty(); }
+  [[nodiscard]] bool empty() const { return held_outputs_.empty(); }
   [[nodiscard]] bool has_responses() const;
 
  private:
-  struct Waiting {
+  struct HeldOutput {
     Version version;
-    std::variant<AccessId, ActionPtr> what;
+    std::variant<AccessId, ActionPtr> output;
   };
 
-  std::vector<Waiting> waiting_;
+  std::vector<HeldOutput> held_outputs_;
 };
 
 }  // namespace ringside::keys

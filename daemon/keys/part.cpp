@@ -1,3 +1,4 @@
+// A *part* is the data that one feature keeps in a key's row.
 #include "daemon/keys/part.hpp"
 
 #include <memory>

@@ -17,18 +17,18 @@ std::uint32_t short_id(RepeatId id) {
 void ResponseSizes::add(const ResponseId& response, WallTime now) {
   if (response.bytes <= erased_response.size() || response.expires <= now) return;
   groups_.erase(groups_.begin(), std::ranges::upper_bound(groups_, now, {}, &Group::ends));
-  if (groups_.empty()) width_ = ResponseSizes().width_;
+  if (groups_.empty()) group_width_ = ResponseSizes().group_width_;
   insert({response.expires, 1, response.bytes});
 }
 
 void ResponseSizes::insert(Group group) {
-  group.ends += (width_ - group.ends.time_since_epoch() % width_) % width_;
+  group.ends += (group_width_ - group.ends.time_since_epoch() % group_width_) % group_width_;
   auto at = std::ranges::lower_bound(groups_, group.ends, {}, &Group::ends);
   if (at == groups_.end() || at->ends != group.ends) at = groups_.insert(at, {group.ends, 0, 0});
   at->count += group.count;
   at->bytes += group.bytes;
   if (groups_.size() < limits::response_groups) return;
-  width_ *= 2;
+  group_width_ *= 2;
   for (const Group& each : std::exchange(groups_, {})) insert(each);
 }
 
@@ -56,7 +56,7 @@ ResponseIds::Generation::Generation(std::span<const ResponseId> responses) {
 }
 
 bool ResponseIds::may_have(RepeatId id, WallTime now) const {
-  return list_ != List::known || now < incomplete_until_ ||
+  return listing_state_ != ListingState::known || now < incomplete_until_ ||
          std::ranges::binary_search(newer_.ids, short_id(id)) ||
          std::ranges::binary_search(older_.ids, short_id(id));
 }
@@ -74,7 +74,7 @@ void ResponseIds::add(const ResponseId& response, WallTime now) {
 }
 
 void ResponseIds::add_stored(Version since, const Stored& stored) {
-  if (since != since_ || std::exchange(list_, List::known) == List::known) return;
+  if (since != since_ || std::exchange(listing_state_, ListingState::known) == ListingState::known) return;
   std::vector<std::uint32_t> ids(older_.ids.size() + stored.ids.size());
   std::ranges::merge(older_.ids, stored.ids, ids.begin());
   older_.ids = std::move(ids);
@@ -83,12 +83,12 @@ void ResponseIds::add_stored(Version since, const Stored& stored) {
 }
 
 void ResponseIds::listing_failed(Version since) {
-  if (since == since_ && is_listing()) list_ = List::failed;
+  if (since == since_ && is_listing()) listing_state_ = ListingState::failed;
 }
 
 std::optional<Version> ResponseIds::start_listing() {
-  if (list_ != List::unknown) return std::nullopt;
-  list_ = List::requested;
+  if (listing_state_ != ListingState::unknown) return std::nullopt;
+  listing_state_ = ListingState::requested;
   return since_;
 }
 

@@ -24,6 +24,7 @@ class ResponseSizes {
   [[nodiscard]] std::size_t bytes() const { return sizeof(Group) * groups_.capacity(); }  // memory usage
 
  private:
+  // The responses that have all expired by the time `ends`.
   struct Group {
     WallTime ends;
     std::size_t count, bytes;
@@ -31,9 +32,10 @@ class ResponseSizes {
   void insert(Group);
 
   std::vector<Group> groups_;  // sorted; fewer than limits::response_groups
-  Millis width_{1000};         // each group ends at a multiple of this
+  Millis group_width_{1000};   // each group ends at a multiple of this
 };
 
+// The ids of one key's stored responses. A *listing* is a query for all of them in the store.
 class ResponseIds {
  public:
   // A set of ids that are treated as expiring at the same time.
@@ -66,7 +68,7 @@ class ResponseIds {
   // If the stored ids are unknown, returns the version to pass to add_stored(). This only happens once,
   // because a listing that was too long or too slow would fail again.
   [[nodiscard]] std::optional<Version> start_listing();
-  [[nodiscard]] bool is_listing() const { return list_ == List::requested; }
+  [[nodiscard]] bool is_listing() const { return listing_state_ == ListingState::requested; }
 
   // Without a listing, only the responses that were given to add() count.
   [[nodiscard]] ResponseUse use(std::size_t key_bytes, WallTime now) const {
@@ -81,10 +83,10 @@ class ResponseIds {
 
  private:
   // The progress of listing the ids that are in the store.
-  enum class List : std::uint8_t { unknown, requested, failed, known };
+  enum class ListingState : std::uint8_t { unknown, requested, failed, known };
 
-  Version since_;
-  List list_ = List::unknown;
+  Version since_;  // the row version at which this object began to track the ids
+  ListingState listing_state_ = ListingState::unknown;
   Generation older_, newer_;
   ResponseSizes sizes_;
   // The ids that were dropped on reaching limits::response_ids have expired by then.

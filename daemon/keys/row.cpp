@@ -29,7 +29,7 @@ ValuePtr Value::make(std::string_view bytes, std::string_view type) {
 }
 
 void intrusive_ptr_release(const Value* value) {
-  if (--value->owners_ == 0) ::operator delete(const_cast<Value*>(value));
+  if (--value->ref_count_ == 0) ::operator delete(const_cast<Value*>(value));
 }
 
 std::string to_string(RepeatId id) {

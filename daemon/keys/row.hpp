@@ -30,20 +30,21 @@ class Value {
   // Copies both arguments. Each must be smaller than 4 GiB.
   [[nodiscard]] static ValuePtr make(std::string_view bytes, std::string_view type = {});
 
-  [[nodiscard]] std::string_view bytes() const { return {text(), bytes_}; }
-  [[nodiscard]] std::string_view type() const { return {text() + bytes_, type_}; }  // empty: unspecified
+  [[nodiscard]] std::string_view bytes() const { return {text(), bytes_size_}; }
+  // The media type; empty: unspecified.
+  [[nodiscard]] std::string_view type() const { return {text() + bytes_size_, type_size_}; }
   friend bool operator==(const Value& a, const Value& b) {
     return a.bytes() == b.bytes() && a.type() == b.type();
   }
 
  private:
-  Value(std::uint32_t bytes, std::uint32_t type) : bytes_(bytes), type_(type) {}
+  Value(std::uint32_t bytes, std::uint32_t type) : bytes_size_(bytes), type_size_(type) {}
   [[nodiscard]] const char* text() const { return reinterpret_cast<const char*>(this + 1); }
-  friend void intrusive_ptr_add_ref(const Value* value) { ++value->owners_; }
+  friend void intrusive_ptr_add_ref(const Value* value) { ++value->ref_count_; }
   friend void intrusive_ptr_release(const Value*);
 
-  mutable std::atomic<std::uint32_t> owners_ = 0;
-  const std::uint32_t bytes_, type_;
+  mutable std::atomic<std::uint32_t> ref_count_ = 0;
+  const std::uint32_t bytes_size_, type_size_;
 };
 // Value::type() of the daemon's own rows. Key listings and copies omit these rows.
 inline constexpr std::string_view own_type = "application/vnd.ringside.own";

@@ -2,6 +2,9 @@
 // *access* is one request's use of a key. A *pin* keeps a key on one member, regardless of who owns it in the
 // hash ring. A *fence* is an increment of the row's version, which makes a late write by the former owner
 // fail.
+//
+// A *turn* is the right to have the app handle a request for the key. A *condition* is something that an
+// access waits for besides its turn.
 #include "daemon/keys/table.hpp"
 
 #include <algorithm>
@@ -12,10 +15,12 @@
 namespace ringside::keys {
 namespace {
 
-constexpr std::size_t record_overhead = 272;  // bytes in addition to key and value: Key, Value and Slot
-constexpr std::size_t calls_overhead = 32;    // the same for Row::calls
-constexpr std::size_t spare_activities = 64;
-constexpr std::size_t verified_at_once = 16;  // per table and batch; more would delay the reads of requests
+// Bytes in addition to key and value: Key, Value and RecordEntry.
+constexpr std::size_t record_overhead = 272;
+constexpr std::size_t calls_overhead = 32;  // the same for Row::calls
+constexpr std::size_t max_spare_activities = 64;
+// Per table and batch; more would delay the reads of requests.
+constexpr std::size_t max_verified_per_batch = 16;
 
 }  // namespace
 
@@ -28,19 +33,19 @@ Key* Table::find(std::string_view key) const {
 
 Key& Table::record(std::string_view name) {
   if (Key* const key = find(name)) return *key;
-  Slot slot{TextHash()(name), std::make_unique<Key>(std::string(name), ring::fingerprint32(name))};
-  return *records_.insert(std::move(slot)).first->key;
+  RecordEntry entry{TextHash()(name), std::make_unique<Key>(std::string(name), ring::fingerprint32(name))};
+  return *records_.insert(std::move(entry)).first->key;
 }
 
 // Finds or creates the record, and marks it as in use. The caller must then call finish_use().
-Key& Table::open(std::string_view name) {
+Key& Table::begin_use(std::string_view name) {
   Key& key = record(name);
   if (key.activity) return key;
-  if (key.by_use.is_linked()) cached_.erase(cached_.iterator_to(key));
-  busy_.push_back(key);
-  if (spare_.empty()) spare_.push_back(std::make_unique<KeyActivity>());
-  key.activity = std::move(spare_.back());
-  spare_.pop_back();
+  if (key.use_hook.is_linked()) cached_.erase(cached_.iterator_to(key));
+  in_use_.push_back(key);
+  if (spare_activities_.empty()) spare_activities_.push_back(std::make_unique<KeyActivity>());
+  key.activity = std::move(spare_activities_.back());
+  spare_activities_.pop_back();
   return key;
 }
 
@@ -52,7 +57,7 @@ const KeyActivity& Table::activity_of(std::string_view name) const {
 
 // Call after changing a key in use. Moves an idle key to `cached_`. Eviction may then destroy even `key`.
 void Table::finish_use(Key& key) {
-  if (!leaving_.empty()) release_if_unused(key);
+  if (!keys_to_release_.empty()) release_if_unused(key);
   const ValuePtr& value = key.row.value;
   const std::size_t size = record_overhead + key.name.size() + (key.responses ? key.responses->bytes() : 0) +
                            (value == nullptr ? 0 : value->bytes().size() + value->type().size()) +
@@ -64,9 +69,9 @@ void Table::finish_use(Key& key) {
   if (!key.activity->idle()) return;
 
   key.activity->clear();
-  if (spare_.size() < spare_activities) spare_.push_back(std::move(key.activity));
+  if (spare_activities_.size() < max_spare_activities) spare_activities_.push_back(std::move(key.activity));
   key.activity.reset();
-  cached_.splice(cached_.end(), busy_, busy_.iterator_to(key));
+  cached_.splice(cached_.end(), in_use_, in_use_.iterator_to(key));
   if (!context_.settings.stored && !key.was_served) evict(key);
   while (!cached_.empty() && bytes_ > context_.settings.memory) evict(cached_.front());
 }
@@ -74,22 +79,22 @@ void Table::finish_use(Key& key) {
 void Table::evict(Key& key) {
   cached_.erase(cached_.iterator_to(key));
   bytes_ -= std::exchange(key.bytes, 0);
-  if (std::exchange(key.was_served, false)) has_evicted_served_ = true;
+  if (std::exchange(key.was_served, false)) has_evicted_served_key_ = true;
   key.row = {};
   key.stored = {};
   key.responses.reset();
   key.known = false;
-  if (!key.by_residence.is_linked()) update_residence(key);
+  if (!key.residence_hook.is_linked()) update_residence(key);
 }
 
 // Call when Key::is_resident() may have changed. Updates `resident_`, and removes a record that is unneeded.
 void Table::update_residence(Key& key) {
   if (key.is_resident()) {
-    if (!key.by_residence.is_linked()) resident_.push_back(key);
+    if (!key.residence_hook.is_linked()) resident_.push_back(key);
     return;
   }
-  if (key.by_residence.is_linked()) resident_.erase(resident_.iterator_to(key));
-  if (!key.by_use.is_linked()) records_.erase(records_.find(std::string_view(key.name)));
+  if (key.residence_hook.is_linked()) resident_.erase(resident_.iterator_to(key));
+  if (!key.use_hook.is_linked()) records_.erase(records_.find(std::string_view(key.name)));
 }
 
 // --- requests
@@ -103,7 +108,7 @@ Begun Table::begin(std::string_view name, Access access, Now now, StateSnapshot&
   // If the key is pinned to another member, its row is read again for every request.
   if (!pins_.empty() && !pins_.holder(name, ownership::PinUse::visit, now.steady).member.empty())
     access.ownership = 0;
-  Key& key = open(name);
+  Key& key = begin_use(name);
   const bool has_condition = access.condition != nullptr;
   const Begun begun = key.begin(std::move(access), now, snapshot, context_);
   if (has_condition) prepare_conditions(key, now);
@@ -112,7 +117,7 @@ Begun Table::begin(std::string_view name, Access access, Now now, StateSnapshot&
 }
 
 Committed Table::commit(std::string_view name, AccessId id, const Change* change, Now now) {
-  Key& key = open(name);
+  Key& key = begin_use(name);
   const Committed committed = key.commit(id, change, now, context_);
   finish_use(key);
   return committed;
@@ -123,14 +128,15 @@ void Table::end(std::string_view name, AccessId id, Now now) {
   for (auto [at, end] = watches_.equal_range(name); at != end; ++at)
     if (at->second.second == id) return void(watches_.erase(at));
   Key* const key = find(name);
-  if (const auto leaves = leaving_.find(key); leaves != leaving_.end()) std::erase(leaves->second, id);
+  if (const auto to_release = keys_to_release_.find(key); to_release != keys_to_release_.end())
+    std::erase(to_release->second, id);
   if (key == nullptr || !key->activity) return;
   key->end(id, now, context_);
   finish_use(*key);
 }
 
 void Table::add_successor(std::string_view name, AccessId id, AccessId successor) {
-  Key& key = open(name);
+  Key& key = begin_use(name);
   key.add_successor(id, successor);
   finish_use(key);
 }
@@ -157,7 +163,7 @@ void Table::set_transaction_id(std::string_view name, AccessId id, std::uint64_t
 void Table::note_read_by_api(std::string_view name, std::string_view callers) {
   if (Key* const key = find(name); key != nullptr && key->activity)
     for (auto& run : key->activity->queue.running)
-      run.was_read_by_api = run.was_read_by_api || run.is_among(callers);
+      run.was_read_by_api = run.was_read_by_api || run.is_one_of_callers(callers);
 }
 
 bool Table::was_read_by_api(std::string_view key, AccessId id) const {
@@ -167,12 +173,12 @@ bool Table::was_read_by_api(std::string_view key, AccessId id) const {
 
 bool Table::has_outdated_caller(std::string_view key, std::string_view callers) const {
   return std::ranges::any_of(activity_of(key).queue.running, [callers](const auto& run) {
-    return run.is_outdated() && run.is_among(callers);
+    return run.is_outdated() && run.is_one_of_callers(callers);
   });
 }
 
 bool Table::has_waiting(std::string_view key) const {
-  return !activity_of(key).queue.waiting.empty() || leaving_.contains(find(key));
+  return !activity_of(key).queue.waiting.empty() || keys_to_release_.contains(find(key));
 }
 
 std::vector<std::uint64_t> Table::turn_transaction_ids(std::string_view key) const {
@@ -210,9 +216,10 @@ ServerSet Table::servers_with_writes() const {
 std::size_t Table::take_reads(std::vector<std::string_view>& keys, Instant now, ServerId server) {
   ServerQueue& queue = context_.queue(server);
   RINGSIDE_ASSERT(queue.reading.empty());
-  for (std::size_t i = 0; i < verified_at_once && !queue.to_verify.empty(); ++i, queue.to_verify.pop_back())
+  for (std::size_t i = 0; i < max_verified_per_batch && !queue.to_verify.empty();
+       ++i, queue.to_verify.pop_back())
     if (const Key* const key = find(queue.to_verify.back()); key != nullptr && key->known)
-      open(key->name).want_read(context_);
+      begin_use(key->name).want_read(context_);
   if (queue.to_verify.empty()) queue.to_verify.shrink_to_fit();
 
   queue.reading.swap(queue.to_read);
@@ -249,7 +256,7 @@ void Table::read(std::span<const Loaded> rows, Now now, ServerId server,
 void Table::verify(ServerId server) {
   std::vector<std::string>& names = context_.queue(server).to_verify;
   names.clear();
-  for (auto* list : {&busy_, &cached_})
+  for (auto* list : {&in_use_, &cached_})
     for (auto key = list->rbegin(); key != list->rend(); ++key) {
       if (context_.store.server_of(key->hash) != server) continue;
       key->invalidate_cache();
@@ -285,7 +292,7 @@ std::optional<Listing> Table::take_listing(ServerId server) {
 
 void Table::listed(const Listing& listing, const std::optional<ResponseIds::Stored>& stored, Now now) {
   if (const Key* const key = find(listing.key); key == nullptr || !key->responses) return;
-  Key& key = open(listing.key);
+  Key& key = begin_use(listing.key);
   if (stored)
     key.responses->add_stored(listing.since, *stored);
   else
@@ -364,7 +371,7 @@ void Table::written(std::span<const Written> results, Now now, ServerId server, 
     end_watches(key->name, &before, key->stored_parts());
     if (result++->stored)
       for (PartType* type : context_.part_types) type->on_written(*this, *key, now);
-    if (key->by_residence.is_linked()) update_residence(*key);  // this write may have completed a fence
+    if (key->residence_hook.is_linked()) update_residence(*key);  // this write may have completed a fence
     finish_use(*key);
   }
 }
@@ -374,8 +381,8 @@ void Table::write_failed(Now now, ServerId server, std::size_t writer) {
   for (Key* key : commits.failed(writer, now.steady)) key->write_failed(context_);
   // After the store timeout all waiting changes are reported as late, even those that were not in the batch.
   if (context_.store.is_late(context_.store.servers[server].writes_fail_since, now.steady))
-    for (Key* key : commits.waiting()) key->settle_all(CommitResult::late, {}, context_);
-  if (!leaving_.empty())
+    for (Key* key : commits.waiting()) key->fail_waiting_responses(CommitResult::late, {}, context_);
+  if (!keys_to_release_.empty())
     for (const Key* key : commits.waiting()) release_if_unused(*key);
 }
 
@@ -405,7 +412,7 @@ std::optional<FiredTimer> Table::fire(Lane lane, Now now) {
 // --- features and adapters
 
 void Table::use(std::string_view name, const std::function<void(Key&)>& use) {
-  Key& key = open(name);
+  Key& key = begin_use(name);
   use(key);
   finish_use(key);
 }
@@ -436,7 +443,7 @@ void Table::detach(Key& key, const Attachment& attachment) {
   std::unique_ptr<Attachment>* link = &key.attachments;
   while (link->get() != &attachment) link = &(*link)->next_;
   *link = std::move((*link)->next_);
-  if (!leaving_.empty()) release_if_unused(key);
+  if (!keys_to_release_.empty()) release_if_unused(key);
   update_residence(key);
 }
 
@@ -450,7 +457,7 @@ void Table::scan(List list, std::size_t count, const std::function<void(Key&)>& 
     }
   };
   if (list == List::in_use)
-    rotate(busy_);
+    rotate(in_use_);
   else
     rotate(resident_);
 }
@@ -458,25 +465,25 @@ void Table::scan(List list, std::size_t count, const std::function<void(Key&)>& 
 Table::Counts Table::counts() const {
   std::size_t unstored = 0;
   for (const ServerQueue& queue : context_.queues) unstored += queue.commits.size();
-  return {busy_.size() + cached_.size(), bytes_, unstored, pins_.counts().held, pins_.counts().placed,
+  return {in_use_.size() + cached_.size(), bytes_, unstored, pins_.counts().held, pins_.counts().placed,
           pins_.counts().granted};
 }
 
 void Table::note_served(std::string_view name) {
-  Key& key = open(name);
+  Key& key = begin_use(name);
   key.was_served = true;
   finish_use(key);
 }
 
 bool Table::list_served(std::vector<std::string>& keys, std::size_t bytes) const {
-  for (const auto* list : {&busy_, &cached_})
+  for (const auto* list : {&in_use_, &cached_})
     for (auto key = list->rbegin(); key != list->rend(); ++key) {
       if (!key->was_served) continue;
       if (key->name.size() > bytes) return false;
       bytes -= key->name.size();
       keys.push_back(key->name);
     }
-  return !has_evicted_served_;
+  return !has_evicted_served_key_;
 }
 
 }  // namespace ringside::keys

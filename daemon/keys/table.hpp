@@ -38,6 +38,7 @@ class Table {
 
   // --- requests
 
+  // Begins an access. If it can run at once, the snapshot is set to the key's state.
   [[nodiscard]] Begun begin(std::string_view key, Access, Now, StateSnapshot&);
   // Reports the app's response. `change` is null if the response leaves the value unchanged.
   [[nodiscard]] Committed commit(std::string_view key, AccessId, const Change*, Now);
@@ -87,6 +88,7 @@ class Table {
   // Likewise. A null element means that no response is stored.
   void looked_up(std::span<const StoredResponsePtr>, Now, ServerId = 0,
                  std::span<const std::string> unreadable = {});
+  // Reports the results of take_writes().
   void written(std::span<const Written>, Now, ServerId = 0, std::size_t writer = 0);
   // Call after take_lookups(). Returns a key of that batch whose stored responses are unknown, if any.
   // One call of listed() must follow, because requests with a new Idempotency-Key wait for it.
@@ -132,12 +134,13 @@ class Table {
   [[nodiscard]] bool has_caller(std::string_view key, std::string_view callers) const;
   // Call when the key has moved to another member. A Release is produced once the key is no longer in use.
   void hand_over(Key&, Instant now, Lane = Lane::moved);
-  void release_if_unused(const Key&);
+  void release_if_unused(const Key&);  // completes hand_over() if the key is no longer in use
   [[nodiscard]] bool has_releases() const { return !releases_.empty(); }
   [[nodiscard]] std::vector<ownership::Release> take_releases() { return std::exchange(releases_, {}); }
 
   // --- timers
 
+  // When the earliest timer of this lane (class of timers) is due.
   [[nodiscard]] Instant next_due(Lane lane) const {
     return std::min(timers_.of(lane).next(), lane == Lane::memory ? pins_.next_due() : never);
   }
@@ -166,7 +169,7 @@ class Table {
   // calls whose counts add up to size(), and misses no remaining record. `visit` may remove its own record.
   enum class List : std::uint8_t { in_use, resident };
   [[nodiscard]] std::size_t size(List list) const {
-    return list == List::in_use ? busy_.size() : resident_.size();
+    return list == List::in_use ? in_use_.size() : resident_.size();
   }
   void scan(List, std::size_t count, const std::function<void(Key&)>& visit);
 
@@ -186,19 +189,19 @@ class Table {
   [[nodiscard]] Counts counts() const;
 
  private:
-  // A slot keeps its key's hash, so that `records_` can grow without reading the records. Reading 15,000
+  // An entry keeps its key's hash, so that `records_` can grow without reading the records. Reading 15,000
   // records would take a millisecond, under the shard's lock.
-  struct Slot {
+  struct RecordEntry {
     std::size_t hash;
     std::unique_ptr<Key> key;
   };
-  struct ByName : TextHash {
+  struct HashAndEqualByName : TextHash {
     using TextHash::operator();
-    std::size_t operator()(const Slot& slot) const { return slot.hash; }
-    bool operator()(const Slot& a, const Slot& b) const { return a.key == b.key; }
-    bool operator()(std::string_view name, const Slot& slot) const { return name == slot.key->name; }
+    std::size_t operator()(const RecordEntry& entry) const { return entry.hash; }
+    bool operator()(const RecordEntry& a, const RecordEntry& b) const { return a.key == b.key; }
+    bool operator()(std::string_view name, const RecordEntry& entry) const { return name == entry.key->name; }
   };
-  struct Awaited {
+  struct AwaitedRelease {
     std::string former_owner;
     bool needs_fence = false;  // an earlier release required a version increment, which isn't stored yet
   };
@@ -207,34 +210,34 @@ class Table {
       boost::intrusive::list<Key,
                              boost::intrusive::member_hook<Key, boost::intrusive::list_member_hook<>, hook>>;
 
-  Key& open(std::string_view name);  // finds or creates the record, and marks it as in use
+  Key& begin_use(std::string_view name);  // finds or creates the record, and marks it as in use
   [[nodiscard]] const KeyActivity& activity_of(std::string_view name) const;
   // Decides what happens to a handoff request, which is one for a key that has moved away but isn't released
   // yet. Returns nullopt if it may begin like any other access.
   [[nodiscard]] std::optional<Begun> admit_handoff(std::string_view name, const Access&);
-  void finish_use(Key&);
+  void finish_use(Key&);  // updates the byte count, and moves an idle key to the cache
   void evict(Key&);
-  void update_residence(Key&);
+  void update_residence(Key&);  // call when Key::is_resident() may have changed
   Attachment& attach(Key&, TypeTag, std::unique_ptr<Attachment>);
-  void prepare_conditions(Key&, Now);
+  void prepare_conditions(Key&, Now);  // starts whatever the key's accesses await besides their turn
   void end_watches(std::string_view key, const Parts* before = nullptr, const Parts& after = {});
   void end_lookups(ServerQueue&, Now);
 
   KeyContext context_;
   TimerQueue timers_;
-  boost::unordered_flat_set<Slot, ByName, ByName> records_;
-  KeyList<&Key::by_use> busy_, cached_;  // `cached_`: the least recently used first
-  KeyList<&Key::by_residence> resident_;
-  std::map<const Key*, Awaited> awaited_;
+  boost::unordered_flat_set<RecordEntry, HashAndEqualByName, HashAndEqualByName> records_;
+  KeyList<&Key::use_hook> in_use_, cached_;  // `cached_`: the least recently used first
+  KeyList<&Key::residence_hook> resident_;
+  std::map<const Key*, AwaitedRelease> awaited_releases_;
   // Keys to release, each with the handoff requests that are waiting for the release.
-  std::map<const Key*, std::vector<AccessId>> leaving_;
+  std::map<const Key*, std::vector<AccessId>> keys_to_release_;
   std::vector<ownership::Release> releases_;
   // Maps a key to the arguments of watch().
   std::multimap<std::string, std::pair<IsAwaited, AccessId>, std::less<>> watches_;
   ownership::Pins pins_;
-  std::vector<std::unique_ptr<KeyActivity>> spare_;  // idle objects, kept for reuse
+  std::vector<std::unique_ptr<KeyActivity>> spare_activities_;  // idle objects, kept for reuse
   std::size_t bytes_ = 0;
-  bool has_evicted_served_ = false;
+  bool has_evicted_served_key_ = false;
 };
 
 }  // namespace ringside::keys

@@ -1,4 +1,8 @@
 // The part of Table that handles keys moving between members (decisions/0104).
+//
+// The former owner *releases* a key once it has stopped using it. A *turn* is the right to have the app
+// handle a request for the key. A *handoff* request is one for a key that has moved away but isn't released
+// yet. A *fence* increments the row's version, so that a late write by the former owner fails.
 #include <algorithm>
 
 #include "daemon/keys/table.hpp"
@@ -9,21 +13,22 @@ namespace ringside::keys {
 
 void Table::await_release(std::string_view name, std::string former_owner) {
   Key& key = record(name);
-  if (std::exchange(key.handover, Handover::awaited) == Handover::fencing) awaited_[&key].needs_fence = true;
-  awaited_[&key].former_owner = std::move(former_owner);
+  if (std::exchange(key.handover, Handover::awaited) == Handover::fencing)
+    awaited_releases_[&key].needs_fence = true;
+  awaited_releases_[&key].former_owner = std::move(former_owner);
   end_watches(name);
   update_residence(key);
 }
 
 std::string Table::former_owner_of(std::string_view name) const {
-  const auto at = awaited_.find(find(name));
-  return at == awaited_.end() ? std::string() : at->second.former_owner;
+  const auto at = awaited_releases_.find(find(name));
+  return at == awaited_releases_.end() ? std::string() : at->second.former_owner;
 }
 
 void Table::take_over(const ownership::Release& release, Now now) {
-  Key& key = open(release.key);
-  const auto awaited = std::move(awaited_.at(&key));
-  awaited_.erase(&key);
+  Key& key = begin_use(release.key);
+  const auto awaited = std::move(awaited_releases_.at(&key));
+  awaited_releases_.erase(&key);
   key.take_over(release.needs_fence || awaited.needs_fence, now, context_);
   end_watches(key.name);
   for (PartType* type : context_.part_types) type->on_take_over(*this, key, now);
@@ -58,7 +63,7 @@ bool Table::has_client_turn(std::string_view name) const {
 }
 
 void Table::hand_over(Key& key, Instant now, Lane lane) {
-  leaving_.try_emplace(&key);
+  keys_to_release_.try_emplace(&key);
   for (Attachment* each = key.attachments.get(); each != nullptr; each = each->next_.get())
     each->hand_over(now, lane);
   release_if_unused(key);
@@ -72,17 +77,17 @@ std::optional<Begun> Table::admit_handoff(std::string_view name, const Access& a
   const bool has_turn = std::ranges::any_of(queue.running, &TurnQueue::Running::takes_turn);
   const bool may_run = access.takes_turn ? queue.find_caller(access.callers) != nullptr : has_turn;
   if (may_run && !access.awaits_release) return std::nullopt;
-  std::vector<AccessId>& handoffs = leaving_.at(key);
+  std::vector<AccessId>& handoffs = keys_to_release_.at(key);
   if (access.takes_turn && handoffs.size() >= context_.settings.queue) return Begun::queue_full;
   handoffs.push_back(access.id);
   return Begun::waits;
 }
 
 void Table::release_if_unused(const Key& key) {
-  const auto at = leaving_.find(&key);
-  if (at == leaving_.end() || key.is_in_use()) return;
+  const auto at = keys_to_release_.find(&key);
+  if (at == keys_to_release_.end() || key.is_in_use()) return;
   for (const AccessId handoff : at->second) context_.events.emplace_back(Moved{handoff});
-  leaving_.erase(at);
+  keys_to_release_.erase(at);
   if (key.activity)
     for (TurnQueue::Running& run : key.activity->queue.running) run.is_released = true;
   end_watches(key.name);

@@ -14,8 +14,8 @@ namespace ringside::keys {
 namespace {
 
 // Returns nullopt if an operation doesn't apply to these parts.
-std::optional<Parts> preview(const Parts& parts, const Operations& operations, WallTime now,
-                             PartTypes types) {
+std::optional<Parts> preview_parts(const Parts& parts, const Operations& operations, WallTime now,
+                                   PartTypes types) {
   Draft draft{operations, parts, parts, now};
   for (const PartType* type : types)
     if (!type->apply(draft)) return std::nullopt;
@@ -33,7 +33,7 @@ void Transaction::refresh(const Row& row, WallTime now, PartTypes types) {
   for (PartType* const& type : types) {
     if (type->is_fixed_for_turn() || former.find(type->part) == base.find(type->part)) continue;
     // If one of the turn's operations no longer applies, keep the old part. The commit will decide.
-    if (const auto parts = change ? preview(base, change->operations, now, {&type, 1}) : base)
+    if (const auto parts = change ? preview_parts(base, change->operations, now, {&type, 1}) : base)
       snapshot.parts.set(type->part, parts->find(type->part));
   }
 }
@@ -53,26 +53,27 @@ Result<void, std::string> Transaction::add(const Edit& edit, RepeatId repeat, Wa
   for (std::size_t i = 0; i < types.size(); ++i)
     static_cast<void>(types[i]->add_usage(usage[i], call->operations));
 
-  Change& all = change ? *change : change.emplace();
+  Change& combined = change ? *change : change.emplace();
   if (call->value) {
-    all.value = snapshot.value = *call->value;
-    all.lifetime = call->lifetime;
+    combined.value = snapshot.value = *call->value;
+    combined.lifetime = call->lifetime;
     ++snapshot.version.number;
     if (snapshot.value == nullptr && !call->alarm)
       call->alarm = WallTime{};  // a later PUT must not keep the alarm
   }
-  if (call->alarm) all.alarm = snapshot.alarm = *call->alarm;
+  if (call->alarm) combined.alarm = snapshot.alarm = *call->alarm;
   if (call->response) responses.push_back(call->response);
-  if (auto parts = preview(snapshot.parts, call->operations, now, types)) snapshot.parts = std::move(*parts);
-  all.operations.append(std::move(call->operations));
+  if (auto parts = preview_parts(snapshot.parts, call->operations, now, types))
+    snapshot.parts = std::move(*parts);
+  combined.operations.append(std::move(call->operations));
   return {};
 }
 
 void Transaction::put_first(Operations first) {
   RINGSIDE_ASSERT(state == State::open);
-  Change& all = change ? *change : change.emplace();
-  first.append(std::move(all.operations));
-  all.operations = std::move(first);
+  Change& combined = change ? *change : change.emplace();
+  first.append(std::move(combined.operations));
+  combined.operations = std::move(first);
 }
 
 void merge(Change& response, Change calls) {
@@ -97,7 +98,7 @@ void TransactionTable::close(std::uint64_t transaction_id) {
   if (at->second->state != Transaction::State::committed) aborted_.insert(transaction_id);
   open_.erase(at);
   if (aborted_.size() > limits::aborted_turns)
-    first_ = std::max(first_, aborted_.extract(aborted_.begin()).value() + 1);
+    first_known_id_ = std::max(first_known_id_, aborted_.extract(aborted_.begin()).value() + 1);
 }
 
 Transaction::State TransactionTable::find(std::uint64_t transaction_id,
@@ -107,7 +108,7 @@ Transaction::State TransactionTable::find(std::uint64_t transaction_id,
     use(*at->second);
     return at->second->state;
   }
-  if (transaction_id < first_ || transaction_id >= next_) return unknown;
+  if (transaction_id < first_known_id_ || transaction_id >= next_id_) return unknown;
   return aborted_.contains(transaction_id) ? aborted : committed;
 }
 

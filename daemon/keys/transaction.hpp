@@ -66,9 +66,11 @@ void merge(Change& response, Change calls);
 // been committed.
 class TransactionTable {
  public:
-  explicit TransactionTable(std::uint64_t seed) : first_((seed >> 1) + 1), next_(first_) {}
+  explicit TransactionTable(std::uint64_t seed)
+      : first_known_id_((seed >> 1) + 1), next_id_(first_known_id_) {}
 
-  [[nodiscard]] std::uint64_t issue() { return next_++; }
+  // Returns a new transaction id.
+  [[nodiscard]] std::uint64_t issue() { return next_id_++; }
   // The transaction must not be moved or destroyed until close(), which records it as aborted unless it was
   // committed.
   void open(std::uint64_t transaction_id, Transaction& transaction) {
@@ -81,8 +83,8 @@ class TransactionTable {
  private:
   // The state of lower ids is unknown, because they belong to another process or have been dropped from
   // `aborted_`.
-  std::uint64_t first_;
-  std::uint64_t next_;
+  std::uint64_t first_known_id_;
+  std::uint64_t next_id_;
   boost::unordered_flat_map<std::uint64_t, Transaction*> open_;
   std::set<std::uint64_t> aborted_;
 };

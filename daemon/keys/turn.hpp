@@ -36,6 +36,7 @@ class Turn {
     std::uint64_t chain_transaction_id = 0;
     int length_factor = 1;  // the turn may last this many times forward.timeout
   };
+  // The properties of the request that decide how it uses its key.
   struct Request {
     std::uint64_t transaction_id = 0;  // identifies the request in call chains (Access::transaction_id)
     RepeatId repeat{};                 // identifies retries of the request; zero: don't store the response
@@ -87,7 +88,9 @@ class Turn {
             .is_delivery = needs_receipt,
             .is_exclusive = request.delivery && rules_.has_state_fields};
   }
-  void queued() { move(State::idle, State::waiting); }
+  // The table has queued the access.
+  void queued() { transition(State::idle, State::waiting); }
+  // The request may run now, and sees this state of the key.
   void granted(StateSnapshot&& snapshot, bool has_store) {
     RINGSIDE_ASSERT(is(State::idle) || is(State::waiting));
     state_ = State::running;
@@ -101,6 +104,7 @@ class Turn {
     if (!request_.repeat) return Start::run;
     return snapshot_->response ? Start::replay : Start::run_and_record;
   }
+  // The request has been sent to the app.
   void sent(Instant now) { sent_at_ = now; }
   void renew_transaction_id(std::uint64_t transaction_id) { request_.transaction_id = transaction_id; }
 
@@ -108,22 +112,24 @@ class Turn {
   // is still to come.
   [[nodiscard]] bool responded(int status, bool awaits_status) {
     const bool gathers = status < 500 && (request_.repeat || (awaits_status && request_.takes_turn()));
-    move(State::running, gathers ? State::gathering : State::running);
+    transition(State::running, gathers ? State::gathering : State::running);
     return gathers;
   }
-  void gathering_ended() { move(State::gathering, State::running); }
+  void gathering_ended() { transition(State::gathering, State::running); }
 
   // A request that conflicts with its own calls fails, because running it again would probably cause the same
   // conflict.
+  // Call with the immediate result of the commit.
   [[nodiscard]] End committed(Committed result) {
-    move(State::running, result == Committed::waits ? State::committing : State::idle);
+    transition(State::running, result == Committed::waits ? State::committing : State::idle);
     if (result == Committed::waits) return End::wait;
     if (result == Committed::changed) return End::run_again;
     return result == Committed::stored ? End::pass_on : End::fail;
   }
+  // Call with the result of a commit that had to wait for the store.
   // An Idempotency-Key makes `unsure` safe to retry: if the commit did succeed, the retry is a replay.
   [[nodiscard]] End settled(CommitResult result) {
-    move(State::committing, State::idle);
+    transition(State::committing, State::idle);
     if (result == CommitResult::refused || (result == CommitResult::unsure && request_.repeat))
       return End::run_again;
     return result == CommitResult::stored ? End::pass_on : End::fail;
@@ -135,6 +141,7 @@ class Turn {
     has_had_conflict_ = true;
     return has_shared;
   }
+  // The request has given up its access to the key.
   void released() { state_ = State::idle; }
   // Prepares for the next request.
   void clear() {
@@ -152,7 +159,9 @@ class Turn {
   [[nodiscard]] const Request& request() const { return request_; }
   // The key's state when the turn began; nullopt: none has begun, or there is no store.
   [[nodiscard]] const std::optional<StateSnapshot>& snapshot() const { return snapshot_; }
+  // Whether the app gets the key's value with the request.
   [[nodiscard]] bool has_state() const { return snapshot_ && rules_.has_state_fields; }
+  // Whether the request has joined a shared turn that was already running.
   [[nodiscard]] bool joins_others() const { return snapshot_ && snapshot_->joins_turn; }
   [[nodiscard]] bool has_had_conflict() const { return has_had_conflict_; }
   // `is_call` means that a handler sent the request, possibly a handler of this same key. `concurrency` is
@@ -180,7 +189,7 @@ class Turn {
   }
 
  private:
-  void move(State from, State to) {
+  void transition(State from, State to) {
     RINGSIDE_ASSERT(is(from));
     state_ = to;
   }

@@ -31,7 +31,7 @@ void DeliveryCall::start(const worker::IncomingRequest& call, bool) {
     return query_.run(
         {},
         [&node, &health = context_.store->health()](store::Store& store) -> store::Answer<bool> {
-          const auto read = node.read_paused(store, health);
+          const auto read = node.reload_paused_paths(store, health);
           return read ? store::Answer<bool>(true) : read.error();
         },
         [this](bool) { reply_text(204); });
@@ -43,16 +43,16 @@ void DeliveryCall::start(const worker::IncomingRequest& call, bool) {
     node.deliveries.cancel({.id = *id, .callers = std::string(query->get("callers").value_or(""))});
     return reply_text(204);
   }
-  row_.start(call.key, worker::RowEdit::Kind::change,
-             store_attempt_marker(call.key, *id, PoisonStatus::isolated, is_gone_),
-             [this](const worker::RowEdit::End& end) {
-               if (!end) return refuse(end.error());
-               is_gone_ ? refuse(message_is_gone()) : reply_text(204);
-             });
+  row_edit_.start(call.key, worker::RowEdit::Kind::change,
+                  store_attempt_marker(call.key, *id, PoisonStatus::isolated, is_message_gone_),
+                  [this](const worker::RowEdit::End& end) {
+                    if (!end) return refuse(end.error());
+                    is_message_gone_ ? refuse(message_is_gone()) : reply_text(204);
+                  });
 }
 
 void DeliveryCall::cancel() {
-  row_.cancel();
+  row_edit_.cancel();
   query_.cancel();
 }
 

@@ -46,14 +46,15 @@ inline constexpr std::string_view lost_isolated_retry = "lost";
 class DeliveryCall final : public worker::KeyCall {
  public:
   explicit DeliveryCall(worker::HttpExchange& owner)
-      : worker::KeyCall(owner), row_(context_, handoff_test()) {}
+      : worker::KeyCall(owner), row_edit_(context_, handoff_test()) {}
 
   void start(const worker::IncomingRequest&, bool end) override;
   void cancel() override;
 
  private:
-  worker::RowEdit row_;
-  bool is_gone_ = false;
+  worker::RowEdit row_edit_;
+  // The message was cancelled or replaced before the marker could be stored.
+  bool is_message_gone_ = false;
 };
 
 }  // namespace ringside::messages

@@ -1,3 +1,5 @@
+// Classifies the response to a delivery (the request that carries a stored message) as an OwnResult, the
+// outcome of a request that this node has made itself.
 #include "daemon/messages/delivery_end.hpp"
 
 #include <algorithm>
@@ -54,11 +56,11 @@ OwnResult::Outcome outcome_of_status(int status) {
 // A status counts as a permanent refusal if google.rpc.Code maps it to an HTTP status below 500. The
 // exception is ABORTED, which asks for a retry.
 OwnResult result_of_grpc(std::string_view status) {
-  constexpr std::array<std::string_view, 7> finals{"3", "5", "6", "7", "9", "11", "16"};
+  constexpr std::array<std::string_view, 7> permanent_statuses{"3", "5", "6", "7", "9", "11", "16"};
   if (status == "0") return {.end = OwnResult::End::done, .cause = {}};
   return {.cause = status.empty() ? "no grpc-status" : "grpc-status " + std::string(status),
-          .outcome = std::ranges::count(finals, status) > 0 ? OwnResult::Outcome::refused
-                                                            : OwnResult::Outcome::failed};
+          .outcome = std::ranges::count(permanent_statuses, status) > 0 ? OwnResult::Outcome::refused
+                                                                        : OwnResult::Outcome::failed};
 }
 
 OwnResult result_of(const http::ResponseHead& head, const std::function<WallTime()>& now) {

@@ -38,11 +38,12 @@ struct OwnResult {
 // `status` is the grpc-status of a complete response, or empty if it has none.
 [[nodiscard]] OwnResult result_of_grpc(std::string_view status);
 
+// What the scheduler must do after a delivery, the request that carries a message to its receiver.
 enum class DeliveryEnd : std::uint8_t {
   cancelled,                // the message was gone before it ran
   cancelled_after_attempt,  // likewise, but an earlier attempt has run and stored nothing
   elsewhere,                // another member serves the outbox now
-  removed_by_turn,          // the key has handled its own message
+  removed_by_turn,          // the key has handled its own message, whose commit removed it
   alarm_failed,             // only the in-memory timer records this, as a backoff
   remove,                   // another key has handled the message
   record_failure,           // after_attempt() replaces the message
@@ -57,10 +58,10 @@ enum class DeliveryEnd : std::uint8_t {
 [[nodiscard]] DeliveryEnd end_of_delivery(std::string_view key, const Message& message,
                                           const OwnResult& result, bool is_marked, const auto& is_served) {
   using enum DeliveryEnd;
-  const bool is_own = message.receiver == key, is_done = result.end == OwnResult::End::done;
+  const bool is_to_self = message.receiver == key, is_done = result.end == OwnResult::End::done;
   if (result.end == OwnResult::End::stale)
-    return is_own && result.field != "1" && !message.is_alarm() ? cancelled_after_attempt : cancelled;
-  if (!is_own) return !is_served() ? elsewhere : is_done ? remove : record_failure;
+    return is_to_self && result.field != "1" && !message.is_alarm() ? cancelled_after_attempt : cancelled;
+  if (!is_to_self) return !is_served() ? elsewhere : is_done ? remove : record_failure;
   if (is_done) return removed_by_turn;
   if (is_marked || result.outcome == OwnResult::Outcome::app_ended) return record_failure;
   return result.end == OwnResult::End::moved ? elsewhere : message.is_alarm() ? alarm_failed : record_failure;

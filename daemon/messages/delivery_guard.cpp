@@ -1,3 +1,4 @@
+// Admits and cancels deliveries, the requests that carry stored messages to their receiving keys.
 #include "daemon/messages/delivery_guard.hpp"
 
 #include <utility>
@@ -21,7 +22,7 @@ std::vector<keys::RepeatId> SharedDeliveries::running() const {
 void SharedDeliveries::wake_workers() const {
   if (!limiter_.has_waiting()) return;
   for (WorkerDeliveries* worker : workers_)
-    if (!worker->wakes_soon_.exchange(true)) worker->post_([worker] { worker->wake(); });
+    if (!worker->is_wake_scheduled_.exchange(true)) worker->post_([worker] { worker->wake(); });
 }
 
 // --- one worker
@@ -39,7 +40,7 @@ WorkerDeliveries::~WorkerDeliveries() {
 
 // A callback may end other requests, so each guard is checked again before its call. The pointers stay valid,
 // because requests are only destroyed at the end of the event loop iteration.
-void WorkerDeliveries::visit(const auto& is_wanted, const auto& call) {
+void WorkerDeliveries::call_listeners(const auto& is_wanted, const auto& call) {
   std::vector<DeliveryGuard*> wanted;
   for (DeliveryGuard& guard : guards_)
     if (is_wanted(guard)) wanted.push_back(&guard);
@@ -48,13 +49,14 @@ void WorkerDeliveries::visit(const auto& is_wanted, const auto& call) {
 }
 
 void WorkerDeliveries::wake() {
-  wakes_soon_ = false;
-  visit(std::mem_fn(&DeliveryGuard::is_waiting), std::mem_fn(&DeliveryGuard::Listener::on_limiter_change));
+  is_wake_scheduled_ = false;
+  call_listeners(std::mem_fn(&DeliveryGuard::is_waiting),
+                 std::mem_fn(&DeliveryGuard::Listener::on_limiter_change));
 }
 
 void WorkerDeliveries::cancel(const Cancelled& message) {
-  visit([&](const DeliveryGuard& guard) { return guard.entry_.id == message.id; },
-        [&](DeliveryGuard::Listener& listener) { listener.on_cancelled(message); });
+  call_listeners([&](const DeliveryGuard& guard) { return guard.entry_.id == message.id; },
+                 [&](DeliveryGuard::Listener& listener) { listener.on_cancelled(message); });
   if (on_cancelled) on_cancelled(message);
 }
 
@@ -73,13 +75,13 @@ Instant DeliveryGuard::enter(DeliveryLimiter::Kind kind, Duration max_wait, Inst
   const std::lock_guard lock(shared_.mutex_);
   entry_.kind = kind;
   entry_.max_wait = max_wait;
-  const Instant opens = shared_.limiter_.enter(entry_, now);
-  state_ = opens == now ? State::admitted : State::waiting;
+  const Instant admitted_at = shared_.limiter_.enter(entry_, now);
+  state_ = admitted_at == now ? State::admitted : State::waiting;
   if (state_ == State::admitted) shared_.wake_workers();
-  return opens;
+  return admitted_at;
 }
 
-void DeliveryGuard::note_end_of_app() {
+void DeliveryGuard::record_app_crash() {
   const std::lock_guard lock(shared_.mutex_);
   shared_.limiter_.app_has_ended(Clock::now());
 }

@@ -31,6 +31,7 @@ class SharedDeliveries {
     std::atomic<bool> is_at_app = false;
   };
 
+  // Lets the deliveries that are waiting for the limiter try again.
   void wake_workers() const;
 
   std::vector<WorkerDeliveries*> workers_;
@@ -58,9 +59,9 @@ class DeliveryGuard
   void begin(keys::RepeatId message);
   // Asks the limiter for admission. See DeliveryLimiter::enter() for the result.
   [[nodiscard]] Instant enter(DeliveryLimiter::Kind, Duration max_wait, Instant now);
-  void note_sent() { entry_.is_at_app = true; }
-  void note_end_of_app();  // the app has died during this delivery
-  void leave();            // leaves the limiter, but can still be cancelled
+  void mark_sent_to_app() { entry_.is_at_app = true; }
+  void record_app_crash();  // the app has died during this delivery
+  void leave();             // leaves the limiter, but can still be cancelled
   void end();
 
   [[nodiscard]] bool is_waiting() const { return state_ == State::waiting; }
@@ -93,11 +94,11 @@ class WorkerDeliveries {
   friend class SharedDeliveries;
 
   void cancel(const Cancelled&);
-  void visit(const auto& is_wanted, const auto& call);  // calls the listener of each matching guard
+  void call_listeners(const auto& is_wanted, const auto& call);  // calls the listener of each matching guard
 
   SharedDeliveries& shared_;
   const Post post_;
-  std::atomic<bool> wakes_soon_ = false;
+  std::atomic<bool> is_wake_scheduled_ = false;
   boost::intrusive::list<DeliveryGuard, boost::intrusive::constant_time_size<false>> guards_;
 };
 

@@ -11,26 +11,27 @@ class DeliveryLog {
  public:
   explicit DeliveryLog(worker::Context& context) : context_(context) {}
 
-  void delivered(const Message& message) const {
+  void record_success(const Message& message) const {
     (message.is_alarm() ? context_.metrics.alarms_sent : context_.metrics.messages_delivered).add();
   }
 
   // `before` and `after` are the message before and after the attempt. Log lines about app crashes are never
   // throttled, because they may be the last lines that this process writes.
-  void failed(std::string_view key, const Message& before, const Message& after, const OwnResult& result) {
+  void record_failure(std::string_view key, const Message& before, const Message& after,
+                      const OwnResult& result) {
     if (result.outcome == OwnResult::Outcome::busy) return;
-    const bool has_ended = result.outcome == OwnResult::Outcome::app_ended;
-    if (has_ended && after.attempts.crashes == before.attempts.crashes)
+    const bool has_app_ended = result.outcome == OwnResult::Outcome::app_ended;
+    if (has_app_ended && after.attempts.crashes == before.attempts.crashes)
       return log(obs::Level::info, "message_isolated", key, after, result);
     auto& metrics = context_.metrics;
     (after.is_alarm()  ? metrics.alarms_failed
      : after.is_dead() ? metrics.messages_dead
                        : metrics.messages_failed)
         .add();
-    if (has_ended) log(obs::Level::error, "message_crashed", key, after, result);
-    if (after.is_dead() && (has_ended || deaths_.due(Clock::now())))
+    if (has_app_ended) log(obs::Level::error, "message_crashed", key, after, result);
+    if (after.is_dead() && (has_app_ended || dead_letter_throttle_.due(Clock::now())))
       log(obs::Level::warn, "message_dead", key, after, result);
-    if (!after.is_dead() && !has_ended && failures_.due(Clock::now()))
+    if (!after.is_dead() && !has_app_ended && failure_throttle_.due(Clock::now()))
       log(obs::Level::warn, after.is_alarm() ? "alarm_failed" : "message_failed", key, after, result);
   }
 
@@ -54,7 +55,7 @@ class DeliveryLog {
   }
 
   worker::Context& context_;
-  obs::LogThrottle failures_, deaths_;
+  obs::LogThrottle failure_throttle_, dead_letter_throttle_;
 };
 
 }  // namespace ringside::messages

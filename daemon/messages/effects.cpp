@@ -19,7 +19,7 @@ std::string read_path(std::string_view name, std::string_view json, api::Effect&
              : "must be a percent-encoded path, such as /deposit?from=ann";
 }
 
-std::string read_count(std::string_view name, std::string_view json, api::Effect& effect) {
+std::string read_max_attempts(std::string_view name, std::string_view json, api::Effect& effect) {
   const bool is_string_or_number = json.front() == '"' || (json.front() >= '0' && json.front() <= '9');
   return is_string_or_number || json == "null" ? api::read_header_value(name, json, effect)
                                                : "must be a positive number";
@@ -36,7 +36,7 @@ constexpr api::Option send_options[] = {{"send", {}, api::read_string},
                                         option::every,
                                         option::cron,
                                         option::timeout,
-                                        {option::max_attempts.field, {}, read_count},
+                                        {option::max_attempts.field, {}, read_max_attempts},
                                         option::on_dead};
 constexpr api::Option cancel_options[] = {
     {"cancel", {}, api::read_string}, {"receiver", {}, api::read_string}, {"if_exists", {}, api::read_flag}};
@@ -45,39 +45,41 @@ constexpr api::Option cancel_options[] = {
 class MessageEffects final : public worker::TurnEffects::Helper {
  public:
   explicit MessageEffects(worker::TurnEffects& turn)
-      : turn_(turn), edit_(turn.context(), [this](const MessageEdit::End& end) { on_end(end); }) {}
+      : turn_effects_(turn),
+        edit_(turn.context(), [this](const MessageEdit::End& end) { on_edit_end(end); }) {}
 
   void send(const api::Effect& effect) {
-    auto message = read(effect);
-    if (!message) return turn_.finish(message.error());
-    missing_ = Missing::impossible;
-    edit_.send(scope(), std::move(*message), keys::Value::make(effect.body, effect.get("type").value_or("")));
+    auto message = message_from_effect(effect);
+    if (!message) return turn_effects_.finish(message.error());
+    if_missing_ = IfMissing::impossible;
+    edit_.send(edit_scope(), std::move(*message),
+               keys::Value::make(effect.body, effect.get("type").value_or("")));
   }
 
   void cancel_message(const api::Effect& effect) {
     auto choice = message_choice(effect.subject(), effect.get("receiver").value_or(""));
-    if (!choice) return turn_.finish(choice.error());
-    missing_ = effect.get("if_exists") == "true" ? Missing::ignored : Missing::refused;
-    edit_.change(scope(), MessageEdit::Verb::cancel, std::move(*choice));
+    if (!choice) return turn_effects_.finish(choice.error());
+    if_missing_ = effect.get("if_exists") == "true" ? IfMissing::ignored : IfMissing::refused;
+    edit_.change(edit_scope(), MessageEdit::Verb::cancel, std::move(*choice));
   }
 
   void cancel() override { edit_.cancel(); }
 
  private:
-  enum class Missing : std::uint8_t {
+  enum class IfMissing : std::uint8_t {
     impossible,
     ignored,
     refused
   };  // if the effect's message doesn't exist
 
-  [[nodiscard]] MessageEdit::Scope scope() const {
-    return {.key = turn_.request().key,
-            .turn = turn_.transaction_id(),
-            .has_reserve = turn_.request().is_delivery()};
+  [[nodiscard]] MessageEdit::Scope edit_scope() const {
+    return {.key = turn_effects_.request().key,
+            .turn = turn_effects_.transaction_id(),
+            .has_reserve = turn_effects_.request().is_delivery()};
   }
 
   // The message continues the trace of the turn's request, as a call from an app with tracing would.
-  [[nodiscard]] Result<Message, api::Problem> read(const api::Effect& effect) const {
+  [[nodiscard]] Result<Message, api::Problem> message_from_effect(const api::Effect& effect) const {
     if (auto fault = routes::key_validation_error(std::string(effect.subject())); !fault.empty())
       return api::Problem{api::Code::bad_key, fault};
     std::string encoded;
@@ -89,23 +91,23 @@ class MessageEffects final : public worker::TurnEffects::Helper {
     const auto timeout =
         text ? worker::parse_timeout(*text, arguments.name_of(option::timeout)) : Millis::zero();
     if (!timeout) return api::Problem{api::Code::bad_request, timeout.error()};
-    return read_message(turn_.context(), {arguments, turn_.request().http(), effect.subject(),
-                                          effect.get("path").value_or("/"), *timeout});
+    return read_message(turn_effects_.context(), {arguments, turn_effects_.request().http(), effect.subject(),
+                                                  effect.get("path").value_or("/"), *timeout});
   }
 
-  void on_end(const MessageEdit::End& end) {
-    if (end) return turn_.finish();
+  void on_edit_end(const MessageEdit::End& end) {
+    if (end) return turn_effects_.finish();
     api::Problem refusal = end.error();
     const bool is_missing = refusal.code == api::Code::not_found;
-    if (is_missing && missing_ == Missing::ignored) return turn_.finish();
-    if (is_missing && missing_ == Missing::refused)
+    if (is_missing && if_missing_ == IfMissing::ignored) return turn_effects_.finish();
+    if (is_missing && if_missing_ == IfMissing::refused)
       refusal.detail += " (set if_exists to true if it may have run already)";
-    turn_.finish(refusal);
+    turn_effects_.finish(refusal);
   }
 
-  worker::TurnEffects& turn_;
+  worker::TurnEffects& turn_effects_;
   MessageEdit edit_;
-  Missing missing_ = Missing::impossible;
+  IfMissing if_missing_ = IfMissing::impossible;
 };
 
 constexpr worker::EffectType effect_types[] = {

@@ -13,14 +13,14 @@ namespace {
 using worker::Endpoint;
 using worker::make_call;
 
-constexpr std::string_view only_on_send =
+constexpr std::string_view only_on_send_error =
     "Ringside-Delay, Ringside-Every, Ringside-Cron, Ringside-Name, Ringside-Max-Attempts, Ringside-On-Dead "
     "are only "
     "allowed on POST /v1/send/{key}/{path}";
 constexpr worker::EndpointField send_fields[] = {
-    {option::delay.header, only_on_send},        {option::every.header, only_on_send},
-    {option::cron.header, only_on_send},         {option::name.header, only_on_send},
-    {option::max_attempts.header, only_on_send}, {option::on_dead.header, only_on_send},
+    {option::delay.header, only_on_send_error},        {option::every.header, only_on_send_error},
+    {option::cron.header, only_on_send_error},         {option::name.header, only_on_send_error},
+    {option::max_attempts.header, only_on_send_error}, {option::on_dead.header, only_on_send_error},
 };
 
 constexpr Endpoint endpoints[] = {
@@ -50,16 +50,16 @@ constexpr Endpoint endpoints[] = {
      .is_internal = true},
 };
 
-std::unique_ptr<worker::FeatureNode> start(worker::NodeSetup& setup) {
+std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup& setup) {
   return std::make_unique<Node>(setup.key_service, setup.metrics.state);
 }
 
 }  // namespace
 
 const worker::Feature& feature() {
-  static const worker::Feature all{
-      .tables = tables(), .start = start, .endpoints = endpoints, .effects = effects()};
-  return all;
+  static const worker::Feature declaration{
+      .tables = tables(), .start = make_node, .endpoints = endpoints, .effects = effects()};
+  return declaration;
 }
 
 }  // namespace ringside::messages

@@ -10,7 +10,7 @@ namespace ringside::messages {
 namespace {
 
 // Returns what follows the key in /v1/send/{key}...
-std::string_view after_key(std::string_view target) {
+std::string_view target_after_key(std::string_view target) {
   return target.substr(std::min(target.find_first_of("/?", send_path.size() + 1), target.size()));
 }
 
@@ -48,11 +48,11 @@ void MessageCall::start(const worker::IncomingRequest& call, bool end) {
   if (!is_send()) return cancel_or_retry();
   if (auto problem = validate_send(call)) return refuse(std::move(*problem));
   auto message = read_message(
-      context_, {api::Arguments(call.http().fields), call.http(), call.key, after_key(call.http().target),
-                 call.metadata.response_timeout.value_or(Millis())});
+      context_, {api::Arguments(call.http().fields), call.http(), call.key,
+                 target_after_key(call.http().target), call.metadata.response_timeout.value_or(Millis())});
   if (!message) return refuse(message.error());
   message_ = std::move(*message);
-  if (end) send();
+  if (end) add_to_outbox();
 }
 
 void MessageCall::send_body(std::string_view) {
@@ -64,10 +64,10 @@ void MessageCall::send_body(std::string_view) {
 }
 
 void MessageCall::send_end(const http::Trailers&) {
-  if (is_active() && !is_replying() && is_send()) send();
+  if (is_active() && !is_replying() && is_send()) add_to_outbox();
 }
 
-void MessageCall::send() {
+void MessageCall::add_to_outbox() {
   RINGSIDE_ASSERT(request_body().replayable());
   const http::RequestHead& head = request().http();
   const bool deduplicates = context_.config.state.idempotency_ttl > Millis::zero();
@@ -90,7 +90,7 @@ void MessageCall::cancel_or_retry() {
                std::move(*choice));
 }
 
-void MessageCall::on_end(const MessageEdit::End& end) {
+void MessageCall::on_edit_end(const MessageEdit::End& end) {
   if (!end) return refuse(end.error());
   if (!is_send()) return reply_text(scope_.transaction_id != 0 ? 202 : 204);
   if (worker::is_grpc(request().http().fields) && request().http().takes_trailers) {

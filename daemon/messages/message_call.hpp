@@ -19,9 +19,10 @@ class MessageCall final : public worker::KeyCall {
  public:
   explicit MessageCall(worker::HttpExchange& owner)
       : worker::KeyCall(owner),
-        edit_(context_, [this](const MessageEdit::End& end) { on_end(end); }, handoff_test()) {}
+        edit_(context_, [this](const MessageEdit::End& end) { on_edit_end(end); }, handoff_test()) {}
 
   void start(const worker::IncomingRequest&, bool end) override;
+  // These two receive the request's body, and then its end.
   void send_body(std::string_view) override;
   void send_end(const http::Trailers&) override;
   void cancel() override { edit_.cancel(); }
@@ -30,9 +31,9 @@ class MessageCall final : public worker::KeyCall {
   [[nodiscard]] bool is_send() const { return request().endpoint->path == send_path; }
   [[nodiscard]] std::string_view outbox_key() const;
   [[nodiscard]] MessageEdit::Scope edit_scope() const;
-  void send();
+  void add_to_outbox();
   void cancel_or_retry();
-  void on_end(const MessageEdit::End&);
+  void on_edit_end(const MessageEdit::End&);
 
   Message message_;  // the message to send, while its body is arriving
   MessageEdit edit_;

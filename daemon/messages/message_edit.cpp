@@ -13,14 +13,14 @@
 namespace ringside::messages {
 namespace {
 
-api::Problem bad_call(std::string detail) {
+api::Problem bad_request_error(std::string detail) {
   return {api::Code::bad_request, std::move(detail)};
 }
 
 std::optional<api::Problem> validate_target(const worker::Context& context, const std::string& target,
                                             const std::string& name) {
   if (target.size() > limits::message_target_bytes)
-    return bad_call(name + " is limited to " + print_size(limits::message_target_bytes));
+    return bad_request_error(name + " is limited to " + print_size(limits::message_target_bytes));
   if (const routes::Callback* callback = routes::find_callback(context.view->callbacks, "POST", target))
     return api::Problem{api::Code::reserved_path, name + " is reserved: " + callback->refusal()};
   return std::nullopt;
@@ -29,21 +29,21 @@ std::optional<api::Problem> validate_target(const worker::Context& context, cons
 std::optional<api::Problem> read_options(const worker::Context& context, const Send& send, Message& message) {
   MessageOptions options{.timeout = send.timeout};
   if (options.timeout == Millis(1))  // 1 ms is also how a deadline in the past is parsed
-    return bad_call(send.arguments.name_of(option::timeout) +
-                    " leaves the handler no time; use a duration such as 10m");
-  inherit_trace_context(options, send.traced);
+    return bad_request_error(send.arguments.name_of(option::timeout) +
+                             " leaves the handler no time; use a duration such as 10m");
+  inherit_trace_context(options, send.trace_parent);
   if (const auto cron = send.arguments.get(option::cron)) options.cron = *cron;
   if (const auto text = send.arguments.get(option::max_attempts)) {
     const auto most = parse_integer(*text);
     if (!most || *most < 1)
-      return bad_call(send.arguments.name_of(option::max_attempts) +
-                      " must be a whole number, 1 or more, not " + quote(*text));
+      return bad_request_error(send.arguments.name_of(option::max_attempts) +
+                               " must be a whole number, 1 or more, not " + quote(*text));
     options.most_runs = *most;
   }
   if (const auto target = send.arguments.get(option::on_dead)) {
     if (!http::is_plain_target(*target))
-      return bad_call(send.arguments.name_of(option::on_dead) +
-                      " must be a percent-encoded path, such as /refund?order=7");
+      return bad_request_error(send.arguments.name_of(option::on_dead) +
+                               " must be a percent-encoded path, such as /refund?order=7");
     options.on_dead = *target;
     if (auto problem = validate_target(context, options.on_dead, send.arguments.name_of(option::on_dead)))
       return problem;
@@ -56,24 +56,24 @@ std::optional<api::Problem> read_times(const Send& send, WallTime now, Message& 
   const auto delay = send.arguments.get(option::delay), every = send.arguments.get(option::every);
   auto due = delay ? worker::parse_alarm(*delay, now) : now;
   if (!due && delay->starts_with('P'))
-    return bad_call(send.arguments.name_of(option::delay) + ": " + due.error());
+    return bad_request_error(send.arguments.name_of(option::delay) + ": " + due.error());
   if (!due || *due == WallTime{})
-    return bad_call(send.arguments.name_of(option::delay) +
-                    " must be a duration such as 30s or a time with a zone such as " + rfc3339(now) +
-                    ", not " + quote(*delay));
+    return bad_request_error(send.arguments.name_of(option::delay) +
+                             " must be a duration such as 30s or a time with a zone such as " + rfc3339(now) +
+                             ", not " + quote(*delay));
   if (*due >= now + duration_max)
-    return bad_call(send.arguments.name_of(option::delay) + " must be less than 200 years");
+    return bad_request_error(send.arguments.name_of(option::delay) + " must be less than 200 years");
   const auto period = every ? parse_duration(*every) : Millis::zero();
-  if (!period) return bad_call(send.arguments.name_of(option::every) + ": " + period.error());
+  if (!period) return bad_request_error(send.arguments.name_of(option::every) + ": " + period.error());
   if (every && *period < limits::message_every_min)
-    return bad_call(send.arguments.name_of(option::every) + " must be at least " +
-                    print_duration(limits::message_every_min));
+    return bad_request_error(send.arguments.name_of(option::every) + " must be at least " +
+                             print_duration(limits::message_every_min));
   if (const std::string& cron = message.options().cron; !cron.empty()) {
     if (every)
-      return bad_call(send.arguments.name_of(option::cron) + " cannot be combined with " +
-                      send.arguments.name_of(option::every));
+      return bad_request_error(send.arguments.name_of(option::cron) + " cannot be combined with " +
+                               send.arguments.name_of(option::every));
     due = calendar::next_time(cron, std::max(*due - Millis(1), now));
-    if (!due) return bad_call(send.arguments.name_of(option::cron) + ": " + due.error());
+    if (!due) return bad_request_error(send.arguments.name_of(option::cron) + ": " + due.error());
   }
   message.due = *due;
   message.every = *period;
@@ -83,13 +83,13 @@ std::optional<api::Problem> read_times(const Send& send, WallTime now, Message& 
 
 // Cancels the pending on_dead notices of dead letters that are being retried, so that the app does not
 // compensate for a message that may still succeed.
-void withdraw_notices(std::span<const MessagePtr> revived, const OutboxPtr& outbox,
-                      std::vector<MessageChange>& changes) {
-  for (const MessagePtr& dead : revived) {
+void cancel_on_dead_notices(std::span<const MessagePtr> chosen_dead_letters, const OutboxPtr& outbox,
+                            std::vector<MessageChange>& changes) {
+  for (const MessagePtr& dead : chosen_dead_letters) {
     if (dead->options().on_dead.empty()) continue;
-    const auto living = messages_of(outbox);
-    if (const auto notice = std::ranges::find(living, dead->notice_name(), &Message::name);
-        notice != living.end())
+    const auto pending = messages_of(outbox);
+    if (const auto notice = std::ranges::find(pending, dead->notice_name(), &Message::name);
+        notice != pending.end())
       changes.push_back({.id = (*notice)->handle()});
   }
 }
@@ -97,7 +97,7 @@ void withdraw_notices(std::span<const MessagePtr> revived, const OutboxPtr& outb
 }  // namespace
 
 void inherit_trace_context(MessageOptions& options, const http::RequestHead& head) {
-  const auto inherit = [&head](std::string& list, std::string_view name) {
+  const auto inherit_header = [&head](std::string& list, std::string_view name) {
     if (!list.empty()) return;
     for (const http::Field& field : head.fields)
       if (http::equals_ignore_case(field.name, name))
@@ -109,23 +109,24 @@ void inherit_trace_context(MessageOptions& options, const http::RequestHead& hea
     list.resize(last == list.npos ? 0 : last);
     list.shrink_to_fit();
   };
-  inherit(options.tracestate, "tracestate");
-  inherit(options.baggage, "baggage");
+  inherit_header(options.tracestate, "tracestate");
+  inherit_header(options.baggage, "baggage");
 }
 
 Result<Message, api::Problem> read_message(const worker::Context& context, const Send& send) {
   for (const api::Option& each : {api::content_type, option::delay, option::every, option::cron, option::name,
                                   option::max_attempts, option::on_dead})
     if (auto fault = send.arguments.check(each, limits::message_field_bytes))
-      return bad_call(std::move(*fault));
+      return bad_request_error(std::move(*fault));
   Message message{.id = {},
                   .receiver = std::string(send.receiver),
                   .name = std::string(send.arguments.get(option::name).value_or("")),
                   .target = (send.target.starts_with('/') ? "" : "/") + std::string(send.target)};
-  if (const auto span = worker::caller_span(send.traced)) trace::print_traceparent(*span, message.trace);
+  if (const auto span = worker::caller_span(send.trace_parent))
+    trace::print_traceparent(*span, message.trace);
   if (message.name == alarm_name)
-    return bad_call(send.arguments.name_of(option::name) +
-                    " cannot be 'alarm', which is reserved for the key's alarm");
+    return bad_request_error(send.arguments.name_of(option::name) +
+                             " cannot be 'alarm', which is reserved for the key's alarm");
   if (auto problem = validate_target(context, message.target, "the path")) return *problem;
   if (context.adapter != nullptr && context.adapter->owns(message.receiver))
     return api::Problem{.code = api::Code::bad_key,
@@ -138,18 +139,18 @@ Result<Message, api::Problem> read_message(const worker::Context& context, const
 
 MessageEdit::MessageEdit(worker::Context& context, std::function<void(const End&)> on_end,
                          std::function<worker::RowEdit::Handoff()> handoff_test)
-    : context_(context), on_end_(std::move(on_end)), row_(context, std::move(handoff_test)) {}
+    : context_(context), on_end_(std::move(on_end)), row_edit_(context, std::move(handoff_test)) {}
 
 void MessageEdit::cancel() {
-  row_.cancel();
+  row_edit_.cancel();
   query_.cancel();
   message_.body.reset();
 }
 
-void MessageEdit::finish(const worker::RowEdit::End& end) {
+void MessageEdit::report_result(const worker::RowEdit::End& end) {
   message_.body.reset();
   if (!end) return on_end_(end.error());
-  if (const auto& earlier = row_.earlier())
+  if (const auto& earlier = row_edit_.earlier())
     sent_id_ = {static_cast<std::uint64_t>(earlier->first), static_cast<std::uint64_t>(earlier->second)};
   else if (refusal_)
     return on_end_(*refusal_);
@@ -164,16 +165,17 @@ void MessageEdit::send(const Scope& scope, Message message, keys::ValuePtr body,
   message_.id = keys::delivery_id(message_.due, scope.key, context_.rng);
   message_.has_sender = scope.turn != 0;
   message_.body = std::move(body);
-  row_.start(
+  row_edit_.start(
       scope.key, worker::RowEdit::Kind::change,
-      [this, repeat](const keys::StateSnapshot& snapshot) { return add(snapshot, repeat); },
-      [this](const worker::RowEdit::End& end) { finish(end); },
+      [this, repeat](const keys::StateSnapshot& snapshot) { return change_for_send(snapshot, repeat); },
+      [this](const worker::RowEdit::End& end) { report_result(end); },
       {.rereads = false, .repeat = repeat, .turn = scope.turn, .call = scope.call});
 }
 
 // For an Idempotency-Key, the stored response consists of a digest and the id of the original message. The
 // digest omits the delay, because a caller may recompute it for each retry.
-std::optional<keys::Change> MessageEdit::add(const keys::StateSnapshot& snapshot, keys::RepeatId repeat) {
+std::optional<keys::Change> MessageEdit::change_for_send(const keys::StateSnapshot& snapshot,
+                                                         keys::RepeatId repeat) {
   refusal_.reset();
   const std::string digest =
       repeat ? security::hex(security::sha256(to_string(repeat) + print_duration(message_.every) +
@@ -228,55 +230,55 @@ void MessageEdit::change(const Scope& scope, Verb verb, MessageChoice choice) {
 
 // Whether dead letters must be fetched from the store. A name refers to dead letters only if no pending
 // message has that name, or if this is a retry.
-bool MessageEdit::needs_dead(const keys::StateSnapshot& snapshot) const {
+bool MessageEdit::must_fetch_dead_letters(const keys::StateSnapshot& snapshot) const {
   const OutboxPtr outbox = outbox_of(snapshot.parts);
   if (!outbox || outbox->dead == 0) return false;
-  const auto living =
+  const auto pending =
       std::ranges::count_if(outbox->messages, [this](const auto& each) { return choice_.has(*each); });
-  return choice_.handles.empty() ? living == 0 || retries() : living < std::ssize(choice_.handles);
+  return choice_.handles.empty() ? pending == 0 || is_retry() : pending < std::ssize(choice_.handles);
 }
 
 // The row is read first. That read completes only when every dead letter it has seen is in the store, so the
 // query cannot miss any.
 void MessageEdit::fetch_dead_letters() {
-  const auto look = [this](const keys::StateSnapshot& snapshot) {
-    needs_dead_letters_ = needs_dead(snapshot);
+  const auto inspect_row = [this](const keys::StateSnapshot& snapshot) {
+    needs_dead_letters_ = must_fetch_dead_letters(snapshot);
     return std::optional<keys::Change>();
   };
   const auto then = [this](const worker::RowEdit::End& end) {
     if (!end) return on_end_(end.error());
-    if (!needs_dead_letters_) return change_with(std::nullopt);
+    if (!needs_dead_letters_) return start_cancel_or_retry(std::nullopt);
     query_.run(
         scope_.key,
         [key = std::string(scope_.key), choice = choice_](store::Store& store) {
           return find_dead(store, key, choice);
         },
-        [this](DeadMessages dead) { change_with(std::move(dead)); });
+        [this](DeadMessages dead) { start_cancel_or_retry(std::move(dead)); });
   };
-  row_.start(scope_.key, worker::RowEdit::Kind::read, look, then,
-             {.turn = scope_.turn, .call = {.is_repeat = scope_.call.is_repeat}});
+  row_edit_.start(scope_.key, worker::RowEdit::Kind::read, inspect_row, then,
+                  {.turn = scope_.turn, .call = {.is_repeat = scope_.call.is_repeat}});
 }
 
-void MessageEdit::change_with(std::optional<DeadMessages> dead) {
+void MessageEdit::start_cancel_or_retry(std::optional<DeadMessages> dead) {
   if (dead && dead->messages.size() > limits::chosen_messages)
     return on_end_(
         api::Problem{.code = api::Code::conflict,
                      .detail = "more than " + std::to_string(limits::chosen_messages) +
                                " dead letters have this name; nothing was changed",
                      .remedy = "Use `ringside messages KEY --state dead` with --retry-all or --cancel-all."});
-  row_.start(
+  row_edit_.start(
       scope_.key, worker::RowEdit::Kind::change,
       [this, dead = std::move(dead)](const keys::StateSnapshot& snapshot) {
-        return change_of(snapshot, dead);
+        return change_for_cancel_or_retry(snapshot, dead);
       },
       [this](const worker::RowEdit::End& end) {
-        end&& needs_dead_letters_ && !row_.earlier() ? fetch_dead_letters() : finish(end);
+        end&& needs_dead_letters_ && !row_edit_.earlier() ? fetch_dead_letters() : report_result(end);
       },
       {.turn = scope_.turn, .call = scope_.call});
 }
 
-std::optional<keys::Change> MessageEdit::change_of(const keys::StateSnapshot& snapshot,
-                                                   const std::optional<DeadMessages>& dead) {
+std::optional<keys::Change> MessageEdit::change_for_cancel_or_retry(const keys::StateSnapshot& snapshot,
+                                                                    const std::optional<DeadMessages>& dead) {
   refusal_.reset();
   const WallTime now = context_.key_service->now().wall;
   const OutboxPtr outbox = outbox_of(snapshot.parts);
@@ -284,7 +286,7 @@ std::optional<keys::Change> MessageEdit::change_of(const keys::StateSnapshot& sn
   std::vector<MessageChange> changes;
   const bool names_alarm =
       choice_.name == alarm_name || std::ranges::count(choice_.handles, alarm_id(snapshot.alarm)) > 0;
-  if (names_alarm && snapshot.alarm != WallTime{} && !retries()) {
+  if (names_alarm && snapshot.alarm != WallTime{} && !is_retry()) {
     change.alarm = WallTime{};
     changes.push_back({.id = alarm_id(snapshot.alarm), .aborts = true});
   }
@@ -292,22 +294,23 @@ std::optional<keys::Change> MessageEdit::change_of(const keys::StateSnapshot& sn
   for (const MessagePtr& each : messages_of(outbox)) {
     due += each->due <= now;
     if (!choice_.has(*each)) continue;
-    if (!retries()) changes.push_back({.id = each->handle(), .aborts = true});
-    if (retries() && each->failures > 0) changes.push_back({each->id, each->retried(now)});
+    if (!is_retry()) changes.push_back({.id = each->handle(), .aborts = true});
+    if (is_retry() && each->failures > 0) changes.push_back({each->id, each->retried(now)});
   }
-  auto revived = dead ? dead->messages : std::vector<MessagePtr>();
-  std::ranges::sort(revived, {}, &Message::id);
-  for (const MessagePtr& each : revived)
+  auto chosen_dead_letters = dead ? dead->messages : std::vector<MessagePtr>();
+  std::ranges::sort(chosen_dead_letters, {}, &Message::id);
+  for (const MessagePtr& each : chosen_dead_letters)
     changes.push_back({.id = each->id,
-                       .message = retries() ? std::optional(each->retried(now)) : std::nullopt,
+                       .message = is_retry() ? std::optional(each->retried(now)) : std::nullopt,
                        .dead_since = dead->since});
-  if (retries()) withdraw_notices(revived, outbox, changes);
+  if (is_retry()) cancel_on_dead_notices(chosen_dead_letters, outbox, changes);
 
-  needs_dead_letters_ = dead ? !can_remove_all(outbox, changes) : needs_dead(snapshot);
-  if (changes.empty()) refusal_ = no_such_message(choice_, retries());
+  needs_dead_letters_ = dead ? !can_remove_all(outbox, changes) : must_fetch_dead_letters(snapshot);
+  if (changes.empty()) refusal_ = no_such_message(choice_, is_retry());
   // Retried dead letters must not use up the outbox space that the key needs for new messages.
-  if (retries() && !revived.empty() && (due >= limits::outbox_messages / 4 || !has_room(outbox, changes)))
-    refusal_ = no_room_for(*revived.front());
+  if (is_retry() && !chosen_dead_letters.empty() &&
+      (due >= limits::outbox_messages / 4 || !has_room(outbox, changes)))
+    refusal_ = outbox_full_error(*chosen_dead_letters.front());
   if (needs_dead_letters_ || refusal_) return std::nullopt;
   for (MessageChange& each : changes) change.operations.add(std::move(each));
   return change;
@@ -315,7 +318,7 @@ std::optional<keys::Change> MessageEdit::change_of(const keys::StateSnapshot& sn
 
 // After `outbox_full` a client waits and retries, which is pointless while the path is paused, so that case
 // gets a different error.
-api::Problem MessageEdit::no_room_for(const Message& dead) const {
+api::Problem MessageEdit::outbox_full_error(const Message& dead) const {
   const std::string detail =
       "the outbox of " + quote(scope_.key) + " is too full to retry dead letters right now";
   if (node_of(context_).paused()->has(dead.path()))

@@ -22,7 +22,7 @@ inline constexpr api::Option name{"name", "Ringside-Name"}, delay{"delay", "Ring
 // A request to send a message.
 struct Send {
   api::Arguments arguments;
-  const http::RequestHead& traced;  // the request whose trace the message continues
+  const http::RequestHead& trace_parent;  // the request whose trace the message continues
   std::string_view receiver, target;
   Millis timeout;  // per attempt; 0: forward.timeout
 };
@@ -51,19 +51,21 @@ class MessageEdit {
 
   // `repeat` comes from the call's Idempotency-Key; zero: it has none.
   void send(const Scope&, Message, keys::ValuePtr body, keys::RepeatId repeat = {});
+  // Cancels or retries the chosen messages.
   void change(const Scope&, Verb, MessageChoice);
   void cancel();  // `on_end` is not called
 
  private:
-  [[nodiscard]] std::optional<keys::Change> add(const keys::StateSnapshot&, keys::RepeatId repeat);
+  [[nodiscard]] std::optional<keys::Change> change_for_send(const keys::StateSnapshot&,
+                                                            keys::RepeatId repeat);
   void fetch_dead_letters();
-  void change_with(std::optional<DeadMessages>);
-  [[nodiscard]] bool needs_dead(const keys::StateSnapshot&) const;
-  [[nodiscard]] std::optional<keys::Change> change_of(const keys::StateSnapshot&,
-                                                      const std::optional<DeadMessages>&);
-  [[nodiscard]] bool retries() const { return verb_ == Verb::retry; }
-  [[nodiscard]] api::Problem no_room_for(const Message& dead) const;
-  void finish(const worker::RowEdit::End&);
+  void start_cancel_or_retry(std::optional<DeadMessages>);
+  [[nodiscard]] bool must_fetch_dead_letters(const keys::StateSnapshot&) const;
+  [[nodiscard]] std::optional<keys::Change> change_for_cancel_or_retry(const keys::StateSnapshot&,
+                                                                       const std::optional<DeadMessages>&);
+  [[nodiscard]] bool is_retry() const { return verb_ == Verb::retry; }
+  [[nodiscard]] api::Problem outbox_full_error(const Message& dead) const;
+  void report_result(const worker::RowEdit::End&);
 
   worker::Context& context_;
   std::function<void(const End&)> on_end_;
@@ -74,7 +76,7 @@ class MessageEdit {
   MessageChoice choice_;
   bool needs_dead_letters_ = false;      // the last edit needs dead letters from the store
   std::optional<api::Problem> refusal_;  // why the last edit was rejected
-  worker::RowEdit row_;
+  worker::RowEdit row_edit_;
   worker::StoreQuery query_{context_, on_end_};
 };
 

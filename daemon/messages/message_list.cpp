@@ -10,7 +10,7 @@ namespace {
 using MessagePage = store::Page<KeyedMessage>;
 
 // Returns a key's pending messages (no dead letters), with its alarm first.
-store::Answer<std::vector<MessagePtr>> read_living(store::Store& store, std::string_view key) {
+store::Answer<std::vector<MessagePtr>> read_pending_messages(store::Store& store, std::string_view key) {
   const auto rows = store.read({&key, 1});
   if (!rows) return rows.error();
   const keys::Row& row = rows->front();
@@ -26,18 +26,18 @@ store::Answer<std::vector<MessagePtr>> read_living(store::Store& store, std::str
 store::Answer<MessagePage> read_messages(store::Store& store, const MessageScan& scan, int most) {
   auto page = list_messages(store, scan, most);
   if (!page || scan.key.empty() || scan.after_number != 0 || scan.only_failed) return page;
-  const auto living = read_living(store, scan.key);
-  if (!living) return living.error();
-  if (!living->empty() && living->front()->is_alarm() && scan.has(*living->front()))
-    page->items.insert(page->items.begin(), {scan.key, living->front()});
+  const auto pending = read_pending_messages(store, scan.key);
+  if (!pending) return pending.error();
+  if (!pending->empty() && pending->front()->is_alarm() && scan.has(*pending->front()))
+    page->items.insert(page->items.begin(), {scan.key, pending->front()});
   return page;
 }
 
-store::Answer<MessagePtr> read_chosen(store::Store& store, const std::string& key,
-                                      const MessageChoice& choice) {
-  const auto living = read_living(store, key);
-  if (!living) return living.error();
-  for (const MessagePtr& each : *living)
+store::Answer<MessagePtr> read_chosen_message(store::Store& store, const std::string& key,
+                                              const MessageChoice& choice) {
+  const auto pending = read_pending_messages(store, key);
+  if (!pending) return pending.error();
+  for (const MessagePtr& each : *pending)
     if (choice.has(*each)) return each;
   const auto dead = find_dead(store, key, choice);
   if (!dead) return dead.error();
@@ -53,37 +53,37 @@ void MessageList::start(const worker::IncomingRequest& call, bool) {
     return refuse({.code = api::Code::bad_request,
                    .detail = "the path does not specify a message; nothing was changed",
                    .remedy = "Send DELETE /v1/messages/{key}/{id}, or POST /v1/messages/{key}/{id}/retry."});
-  if (!call.key.empty()) return show();
+  if (!call.key.empty()) return reply_with_message();
   const auto query = worker::query_of(target);
-  query ? list(*query) : refuse(query.error());
+  query ? reply_with_list(*query) : refuse(query.error());
 }
 
 void MessageList::cancel() {
   query_.cancel();
-  for (worker::OwnCall& call : calls_) call.cancel();
+  for (worker::OwnCall& call : member_calls_) call.cancel();
 }
 
-void MessageList::list(const api::Query& query) {
+void MessageList::reply_with_list(const api::Query& query) {
   const auto most = worker::page_limit(query);
-  const auto asked = most ? read_message_query(query, *most) : most.error();
-  if (!asked) return refuse(asked.error());
+  const auto parsed = most ? read_message_query(query, *most) : most.error();
+  if (!parsed) return refuse(parsed.error());
   query_.run(
-      asked->scan.key, [=](store::Store& store) { return read_messages(store, asked->scan, asked->most); },
+      parsed->scan.key, [=](store::Store& store) { return read_messages(store, parsed->scan, parsed->most); },
       [=, this](const MessagePage& page) {
-        reply_with_states(page.items, std::bind_front(message_page, page, *asked));
+        reply_with_states(page.items, std::bind_front(render_message_list, page, *parsed));
       });
 }
 
-void MessageList::show() {
+void MessageList::reply_with_message() {
   const auto choice = read_message_choice(request().http().target, {});
   if (!choice) return refuse(choice.error());
   const std::string key = request().key;
   query_.run(
-      key, [=](store::Store& store) { return read_chosen(store, key, *choice); },
+      key, [=](store::Store& store) { return read_chosen_message(store, key, *choice); },
       [=, this](const MessagePtr& message) {
         if (!message) return refuse(no_such_message(*choice, false));
         const KeyedMessage found{key, message};
-        reply_with_states({&found, 1}, std::bind_front(whole_message, found));
+        reply_with_states({&found, 1}, std::bind_front(render_message_with_body, found));
       });
 }
 
@@ -99,7 +99,7 @@ void MessageList::reply_with_states(std::span<const KeyedMessage> messages,
   const auto is_due = [now = context_.key_service->now().wall](const KeyedMessage& each) {
     return !each.message->is_dead() && each.message->due <= now + limits::alarm_poll;
   };
-  std::ranges::any_of(messages, is_due) ? ask_members(running_path, then) : then({});
+  std::ranges::any_of(messages, is_due) ? get_from_all_members(running_path, then) : then({});
 }
 
 void MessageList::serve_pauses(std::string pattern) {
@@ -117,9 +117,11 @@ void MessageList::serve_pauses(std::string pattern) {
     const auto done = set_paused(store, pattern, pauses);
     return done ? store::Answer<bool>(true) : done.error();
   };
-  const auto announce = [this](bool) { ask_members(paused_path, [this](const auto&) { reply_text(204); }); };
+  const auto announce = [this](bool) {
+    get_from_all_members(paused_path, [this](const auto&) { reply_text(204); });
+  };
   query_.run({}, paused_paths, [=, this](const PausedPaths& paused) {
-    if (pattern.empty()) return reply_text(200, paused_page(paused));
+    if (pattern.empty()) return reply_text(200, render_paused_paths(paused));
     const bool is_paused = std::ranges::count(paused.patterns, pattern) > 0;
     if (!pauses && !is_paused)
       return refuse({.code = api::Code::not_found,
@@ -133,23 +135,25 @@ void MessageList::serve_pauses(std::string pattern) {
   });
 }
 
-void MessageList::ask_members(std::string_view target, std::function<void(const std::string&)> then) {
-  const worker::OwnCall::Callback take =
-      [this, last = std::make_shared<decltype(then)>(std::move(then)),
+void MessageList::get_from_all_members(std::string_view target,
+                                       std::function<void(const std::string&)> then) {
+  const worker::OwnCall::Callback on_member_response =
+      [this, on_all_done = std::make_shared<decltype(then)>(std::move(then)),
        bodies = std::make_shared<std::string>()](const worker::OwnCall::Answer& answer) {
         if (answer.status == 200) *bodies += answer.body;
-        if (!std::ranges::all_of(calls_, &worker::OwnCall::is_idle)) return;
-        calls_.clear();
-        (*last)(*bodies);
+        if (!std::ranges::all_of(member_calls_, &worker::OwnCall::is_idle)) return;
+        member_calls_.clear();
+        (*on_all_done)(*bodies);
       };
-  calls_.clear();
-  const auto ask = [&](std::string_view member) {
-    calls_.emplace_back(context_).send(
-        {.method = "GET", .target = target, .timeout = limits::members_ask_time, .node = member}, take);
+  member_calls_.clear();
+  const auto send_to_member = [&](std::string_view member) {
+    member_calls_.emplace_back(context_).send(
+        {.method = "GET", .target = target, .timeout = limits::members_ask_time, .node = member},
+        on_member_response);
   };
-  ask(context_.view->name);
+  send_to_member(context_.view->name);
   for (const api::MemberView& member : context_.view->members)
-    if (api::may_use_keys(member)) ask(member.name);
+    if (api::may_use_keys(member)) send_to_member(member.name);
 }
 
 }  // namespace ringside::messages

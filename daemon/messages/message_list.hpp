@@ -22,15 +22,15 @@ class MessageList final : public worker::KeyCall {
   void cancel() override;
 
  private:
-  void list(const api::Query&);
-  void show();
+  void reply_with_list(const api::Query&);
+  void reply_with_message();
   void serve_pauses(std::string pattern);
   void reply_with_states(std::span<const KeyedMessage>,
                          std::function<std::string(const MessageStates&)> render);
   // Sends a GET to every member. `then` gets the concatenated bodies of the responses that arrive in time.
-  void ask_members(std::string_view target, std::function<void(const std::string&)> then);
+  void get_from_all_members(std::string_view target, std::function<void(const std::string&)> then);
 
-  std::deque<worker::OwnCall> calls_;
+  std::deque<worker::OwnCall> member_calls_;
 };
 
 }  // namespace ringside::messages

@@ -27,7 +27,7 @@ PausedPathsPtr Node::paused() const {
   return paused_;
 }
 
-store::Answer<void> Node::read_paused(store::Sql& db, keys::StoreHealth& health) {
+store::Answer<void> Node::reload_paused_paths(store::Sql& db, keys::StoreHealth& health) {
   const auto found = paused_paths(db);
   if (!found) return found.error();
   {
@@ -38,55 +38,55 @@ store::Answer<void> Node::read_paused(store::Sql& db, keys::StoreHealth& health)
   }
   obs::log(obs::Level::info, "messages_paused", {{"paths", joined(found->patterns, " ")}});
   const std::lock_guard lock(counts_mutex_);
-  publish(health);
+  publish_metrics_and_warnings(health);
   return {};
 }
 
 // A starting member must not deliver to a paused path.
 store::Answer<void> Node::on_open(store::Sql& db, keys::StoreHealth& health) {
-  return read_paused(db, health);
+  return reload_paused_paths(db, health);
 }
 
 // Counts the due, failing and dead-lettered messages.
 store::Answer<void> Node::poll(store::Sql* db, keys::ServerId server, const ring::Slices& slices,
                                WallTime now, keys::StoreHealth& health) {
-  if (auto read = server == 0 ? read_paused(*db, health) : store::Answer<void>(); !read) return read;
+  if (auto read = server == 0 ? reload_paused_paths(*db, health) : store::Answer<void>(); !read) return read;
   const auto counts = db != nullptr ? count_messages(*db, slices, now) : MessageCounts();
   if (!counts) return counts.error();
   const std::lock_guard lock(counts_mutex_);
   counts_[server] = *counts;
-  publish(health);
+  publish_metrics_and_warnings(health);
   return {};
 }
 
 // Updates the metrics and the warnings of `ringside status`. Requires counts_mutex_.
-void Node::publish(keys::StoreHealth& health) {
-  MessageCounts all;
+void Node::publish_metrics_and_warnings(keys::StoreHealth& health) {
+  MessageCounts total;
   for (const MessageCounts& each : counts_) {
-    all.due += each.due;
-    all.failing += each.failing;
-    all.dead += each.dead;
-    all.oldest_due = std::max(all.oldest_due, each.oldest_due);
+    total.due += each.due;
+    total.failing += each.failing;
+    total.dead += each.dead;
+    total.oldest_due = std::max(total.oldest_due, each.oldest_due);
   }
   const std::vector<std::string> patterns = paused()->patterns;
-  metrics_.messages_due.set(all.due);
-  metrics_.messages_failing.set(all.failing);
-  metrics_.messages_dead.set(all.dead);
-  metrics_.oldest_due.set(all.oldest_due / std::chrono::seconds(1));
+  metrics_.messages_due.set(total.due);
+  metrics_.messages_failing.set(total.failing);
+  metrics_.messages_dead.set(total.dead);
+  metrics_.oldest_due.set(total.oldest_due / std::chrono::seconds(1));
   metrics_.paused_paths.set(std::ssize(patterns));
 
-  const auto are = [](std::int64_t count) {
+  const auto count_phrase = [](std::int64_t count) {
     return std::to_string(count) + (count == 1 ? " message is" : " messages are");
   };
   keys::StoreHealth::Warnings warnings;
-  if (all.dead > 0)
-    warnings.emplace_back(
-        "messages_dead",
-        are(all.dead) + " dead-lettered; see `ringside messages --state dead`, then retry or cancel");
-  if (all.oldest_due >= limits::message_late)
+  if (total.dead > 0)
+    warnings.emplace_back("messages_dead",
+                          count_phrase(total.dead) +
+                              " dead-lettered; see `ringside messages --state dead`, then retry or cancel");
+  if (total.oldest_due >= limits::message_late)
     warnings.emplace_back("messages_late",
-                          are(all.due) + " due and not finished, the oldest for " +
-                              print_duration(std::chrono::floor<std::chrono::minutes>(all.oldest_due)) +
+                          count_phrase(total.due) + " due and not finished, the oldest for " +
+                              print_duration(std::chrono::floor<std::chrono::minutes>(total.oldest_due)) +
                               "; see `ringside messages --state running` and `ringside alarms`");
   if (!patterns.empty())
     warnings.emplace_back("messages_paused",

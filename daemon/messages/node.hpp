@@ -26,16 +26,18 @@ class Node final : public worker::FeatureNode, keys::StorePoll {
   [[nodiscard]] PausedPathsPtr paused() const;
   // Reads the paused paths and applies them. Messages that this unpauses are picked up by a later poll of the
   // store. Call only on the maintenance thread of server 0.
-  [[nodiscard]] store::Answer<void> read_paused(store::Sql&, keys::StoreHealth&);
+  [[nodiscard]] store::Answer<void> reload_paused_paths(store::Sql&, keys::StoreHealth&);
 
   SharedDeliveries deliveries;
   Outboxes outboxes;
 
  private:
+  // Called before the member serves any keys. Loads the paused paths.
   store::Answer<void> on_open(store::Sql&, keys::StoreHealth&) override;
+  // Called periodically for each store server. Counts the due, failing and dead-lettered messages.
   store::Answer<void> poll(store::Sql*, keys::ServerId, const ring::Slices&, WallTime now,
                            keys::StoreHealth&) override;
-  void publish(keys::StoreHealth&);
+  void publish_metrics_and_warnings(keys::StoreHealth&);
 
   obs::StateMetrics& metrics_;
   std::mutex counts_mutex_;  // also guards the metrics, which allow only one writer at a time

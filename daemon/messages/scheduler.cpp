@@ -49,7 +49,7 @@ std::size_t awaited_moves_at_once(const config::Config& config) {
 
 // Returns the value of Ringside-Trial, or an empty string if the attempt is not an isolated retry (one that
 // runs apart from other deliveries, because the message may crash the app).
-std::string isolated_retry_of(const Due& due) {
+std::string isolated_retry_header(const Due& due) {
   const Attempts& attempts = due.message->attempts;
   if (!needs_isolated_retry(attempts.poison_status)) return {};
   const auto kind = attempts.poison_status == PoisonStatus::isolated ? lost_isolated_retry
@@ -62,7 +62,7 @@ std::string isolated_retry_of(const Due& due) {
 
 // Builds the on_dead message, which tells the outbox's key that one of its messages has been dead-lettered.
 Message on_dead_message(const std::string& key, const Message& dead, Rng& rng) {
-  const std::string body = whole_message({key, std::make_shared<const Message>(dead)}, {});
+  const std::string body = render_message_with_body({key, std::make_shared<const Message>(dead)}, {});
   Message notice{.id = keys::delivery_id(dead.attempts.last, key, rng),
                  .receiver = key,
                  .name = dead.notice_name(),
@@ -76,7 +76,7 @@ Message on_dead_message(const std::string& key, const Message& dead, Rng& rng) {
 
 // Every run of a schedule can add an on_dead notice, so the outbox may fill up. A notice that does not fit is
 // dead-lettered at once, so that an operator can retry it.
-void add_notice(keys::Operations& changes, const OutboxPtr& outbox, Message notice) {
+void add_on_dead_notice(keys::Operations& changes, const OutboxPtr& outbox, Message notice) {
   changes.add(MessageChange{.message = notice});
   if (has_room(outbox, changes.of<MessageChange>(), limits::outbox_reserve_factor)) return;
   notice.attempts.last = std::exchange(notice.due, {});
@@ -96,7 +96,7 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
   const std::string id = due.message ? to_string(due.message->id) : "";
   const std::int64_t runs = due.message ? due.message->attempts.runs : 0;
   const std::string attempt = runs > 0 ? std::to_string(runs + 1) : std::string(),
-                    isolated_retry = due.message ? isolated_retry_of(due) : std::string();
+                    isolated_retry = due.message ? isolated_retry_header(due) : std::string();
   if (due.message) {
     request.delivery = id;
     request.feature_fields = {
@@ -107,9 +107,9 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
     request.link = due.message->trace;
     if (due.message->has_sender) request.sender = due.key;
   }
-  unsent_ = request.body;
-  field_ = field;
-  then_ = std::move(then);
+  unsent_body_ = request.body;
+  wanted_header_ = field;
+  on_result_ = std::move(then);
   result_ = {};
   exchange_->start_from_node(request);
   more_body();
@@ -118,29 +118,29 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
 // Frees the delivery's slot before its commit completes. Otherwise the app would be idle during each commit,
 // and commit batches would be small.
 void Delivery::app_is_done() {
-  if (!slot_ || scheduler_.committing_ == limits::deliveries_committing) return;
+  if (!slot_ || scheduler_.committing_count_ == limits::deliveries_committing) return;
   is_committing_ = true;
-  ++scheduler_.committing_;
+  ++scheduler_.committing_count_;
   leave_window();
 }
 
 void Delivery::send_reply(const http::ResponseHead& head, bool end) {
   result_ = result_of(head, [this] { return scheduler_.service_.now().wall; });
-  awaits_status_ = result_.end == OwnResult::End::done && worker::is_grpc(head.fields);
-  if (awaits_status_) result_ = end ? result_of_grpc(worker::grpc_status_of(head, {})) : OwnResult{};
-  if (!field_.empty()) result_.field = http::find(head.fields, field_).value_or("");
-  if (end) report();
+  awaits_grpc_status_ = result_.end == OwnResult::End::done && worker::is_grpc(head.fields);
+  if (awaits_grpc_status_) result_ = end ? result_of_grpc(worker::grpc_status_of(head, {})) : OwnResult{};
+  if (!wanted_header_.empty()) result_.field = http::find(head.fields, wanted_header_).value_or("");
+  if (end) post_result();
 }
 
 void Delivery::send_reply_end(const http::Trailers& trailers) {
-  if (awaits_status_) result_ = result_of_grpc(worker::grpc_status_of({}, trailers));
-  report();
+  if (awaits_grpc_status_) result_ = result_of_grpc(worker::grpc_status_of({}, trailers));
+  post_result();
 }
 
-// Defers `then_`, which may send another request, because the exchange is still ending its response.
-void Delivery::report() {
+// Defers `on_result_`, which may send another request, because the exchange is still ending its response.
+void Delivery::post_result() {
   boost::asio::post(scheduler_.context_.io,
-                    [this] { std::exchange(then_, nullptr)(OwnResult(std::move(result_))); });
+                    [this] { std::exchange(on_result_, nullptr)(OwnResult(std::move(result_))); });
 }
 
 void Delivery::finish(DueEnd end) {
@@ -153,19 +153,19 @@ void Delivery::finish(DueEnd end) {
 }
 
 void Delivery::finish(const OwnResult& result) {
-  scheduler_.message_ended(*this, result);
+  scheduler_.record_attempt_result(*this, result);
 }
 
 void Delivery::leave_window() {
   if (slot_) window_->end(*std::exchange(slot_, std::nullopt), Clock::now());
-  scheduler_.run_soon();
+  scheduler_.start_due_deliveries_soon();
 }
 
 void Delivery::release() {
   snapshot = {};
   due.message.reset();
-  scheduler_.committing_ -= std::exchange(is_committing_, false);
-  scheduler_.spare_.push_back(this);
+  scheduler_.committing_count_ -= std::exchange(is_committing_, false);
+  scheduler_.spare_deliveries_.push_back(this);
   leave_window();
 }
 
@@ -175,33 +175,33 @@ Scheduler::Scheduler(worker::Context& context, Node& node, WorkerDeliveries& rec
     : context_(context),
       service_(*context.key_service),
       node_(node),
-      received_(received),
+      incoming_deliveries_(received),
       destinations_(deliveries_at_once(context.config) / 4),
       windows_{{SendWindow(deliveries_at_once(context.config), limits::alarms_slow),
                 SendWindow(limits::alarms_at_once, 0), SendWindow(moves_at_once(context.config), 0),
                 SendWindow(awaited_moves_at_once(context.config), 0)}},
-      next_poll_(context.timers, [this] { poll(); }),
-      next_due_(context.timers, [this] { run(); }) {
-  service_.on_sooner([this] { boost::asio::post(context_.io, [this] { run_soon(); }); });
-  received_.on_cancelled = std::bind_front(&Scheduler::on_cancelled, this);
+      next_poll_(context.timers, [this] { poll_store(); }),
+      next_due_(context.timers, [this] { start_due_deliveries(); }) {
+  service_.on_sooner([this] { boost::asio::post(context_.io, [this] { start_due_deliveries_soon(); }); });
+  incoming_deliveries_.on_cancelled = std::bind_front(&Scheduler::on_cancelled, this);
 }
 
 // Removes the callbacks, because other threads may use the service after this worker has ended.
 Scheduler::~Scheduler() {
   service_.on_sooner(nullptr);
-  received_.on_cancelled = nullptr;
+  incoming_deliveries_.on_cancelled = nullptr;
 }
 
 void Scheduler::start() {
-  if (context_.store != nullptr) poll();
-  run_soon();
+  if (context_.store != nullptr) poll_store();
+  start_due_deliveries_soon();
 }
 
 void Scheduler::on_ring() {
   if (context_.store == nullptr) return;
-  ring_changed_ = service_.now().wall;
+  ring_changed_at_ = service_.now().wall;
   ownership_history_ = ownership_history_.after(*context_.view->ring, context_.self_address,
-                                                ring_changed_.time_since_epoch().count(), 0);
+                                                ring_changed_at_.time_since_epoch().count(), 0);
 }
 
 void Scheduler::cut(worker::Cut what) {
@@ -222,18 +222,18 @@ ring::Slices Scheduler::own_slices() const {
   return ring::slices_at(*view.ring, view.address, may_be_skipped) | service_.slices_with_pins();
 }
 
-void Scheduler::poll() {
+void Scheduler::poll_store() {
   next_poll_.after(limits::alarm_poll);
-  stalled_ = destinations_.count_stalled();
+  stalled_count_ = destinations_.count_stalled();
   if (context_.view->app.state == api::AppState::up) {
     ring::Slices rest = own_slices();
     std::map<keys::ServerId, ring::Slices> slices;
     for (keys::ServerId server = 0; server < keys::most_servers && rest.any(); ++server) {
-      const ring::Slices its = rest & service_.store.slices_of(server);
-      if (its.any()) slices[server] = its;
-      rest ^= its;
+      const ring::Slices server_slices = rest & service_.store.slices_of(server);
+      if (server_slices.any()) slices[server] = server_slices;
+      rest ^= server_slices;
     }
-    for (const auto& [server, its] : slices)
+    for (const auto& [server, server_slices] : slices)
       for (const bool of_messages : {false, true}) polls_.try_emplace({server, of_messages});
     if (const PausedPathsPtr paused = node_.paused();
         !polls_.empty() && std::exchange(paused_, *paused) != *paused)
@@ -241,14 +241,14 @@ void Scheduler::poll() {
     const Now now = service_.now();
     for (auto& [id, polls] : polls_) polls.tick(now, slices[id.first], service_.peek_due(Lane::stored));
   }
-  read_pages();
+  read_due_pages();
 }
 
 // Stalled deliveries are left out of the backlog, so that a hung receiver or member cannot stop the polling.
-void Scheduler::read_pages() {
+void Scheduler::read_due_pages() {
   const std::size_t untried = node_.outboxes.untried();
   for (auto& [source, polls] : polls_) {
-    auto scan = polls.next(untried - std::min(untried, stalled_));
+    auto scan = polls.next(untried - std::min(untried, stalled_count_));
     if (!scan) continue;
     if (source.second) scan->column = next_due_column;
     context_.store->scan_alarms(
@@ -257,15 +257,15 @@ void Scheduler::read_pages() {
             if (!page)
               return polls_[id].failed();  // the store's thread logs it, and the next poll tries again
             std::ranges::sort(page->alarms, {}, &keys::Alarm::due);
-            add(page->alarms);
+            set_timers_for(page->alarms);
             polls_[id].read(*page);
-            read_pages();
+            read_due_pages();
           });
         });
   }
 }
 
-void Scheduler::add(std::span<const keys::Alarm> alarms) {
+void Scheduler::set_timers_for(std::span<const keys::Alarm> alarms) {
   const std::string_view self = context_.self_address;
   for (const keys::Alarm& alarm : alarms) {
     const ownership::Place place = worker::place_of(context_, alarm.key);
@@ -279,12 +279,13 @@ void Scheduler::add(std::span<const keys::Alarm> alarms) {
   }
 }
 
-// Defers run(), because the delivery that has just finished may still be in use further up the stack.
-void Scheduler::run_soon() {
-  if (std::exchange(runs_soon_, true)) return;
+// Defers start_due_deliveries(), because the delivery that has just finished may still be in use further up
+// the stack.
+void Scheduler::start_due_deliveries_soon() {
+  if (std::exchange(is_run_scheduled_, true)) return;
   boost::asio::post(context_.io, [this] {
-    runs_soon_ = false;
-    run();
+    is_run_scheduled_ = false;
+    start_due_deliveries();
   });
 }
 
@@ -295,14 +296,14 @@ std::optional<Due> Scheduler::take_due(Lane lane, Now now) {
 }
 
 // Resumed deliveries and due timers alternate, so that a backlog of either does not starve the other.
-std::optional<Due> Scheduler::take_next(Lane lane, Now now) {
+std::optional<Due> Scheduler::take_resumed_or_due(Lane lane, Now now) {
   if (lane != Lane::stored || !destinations_.can_resume()) return take_due(lane, now);
-  auto due = has_resumed_ ? take_due(lane, now) : std::nullopt;
-  has_resumed_ = !due;
+  auto due = was_last_resumed_ ? take_due(lane, now) : std::nullopt;
+  was_last_resumed_ = !due;
   return due ? std::move(due) : destinations_.resume();
 }
 
-void Scheduler::run() {
+void Scheduler::start_due_deliveries() {
   if (on_idle_ && idle()) on_idle_();
   if (on_idle_) return;
   const Now now = service_.now();
@@ -317,16 +318,17 @@ void Scheduler::run() {
   Instant wake_at = never;
   for (const Lane lane : keys::lanes) {
     SendWindow& window = windows_.of(lane);
-    while (auto due = window.opens_at() <= now.steady ? take_next(lane, now) : std::nullopt)
+    while (auto due = window.opens_at() <= now.steady ? take_resumed_or_due(lane, now) : std::nullopt)
       deliver(lane, window, std::move(*due), now);
     const Instant next =
         lane == Lane::stored && destinations_.can_resume() ? now.steady : service_.next_due(lane);
     wake_at = std::min(wake_at, std::max(next, window.opens_at()));
   }
   if (wake_at != never) next_due_.at(wake_at);
-  read_pages();
+  read_due_pages();
 
-  if (const std::size_t slow = windows_.of(Lane::stored).slow(); slow > 0 && slow_.due(now.steady))
+  if (const std::size_t slow = windows_.of(Lane::stored).slow();
+      slow > 0 && slow_log_throttle_.due(now.steady))
     obs::log(
         obs::Level::warn, "alarms_slow",
         {{"count", std::uint64_t{slow}},
@@ -338,18 +340,19 @@ void Scheduler::run() {
 }
 
 void Scheduler::deliver(Lane lane, SendWindow& window, Due due, Now now) {
-  if (spare_.empty()) spare_.push_back(&deliveries_.emplace_back(*this, context_));
-  Delivery& delivery = *spare_.back();
-  spare_.pop_back();
+  if (spare_deliveries_.empty()) spare_deliveries_.push_back(&deliveries_.emplace_back(*this, context_));
+  Delivery& delivery = *spare_deliveries_.back();
+  spare_deliveries_.pop_back();
   delivery.due = std::move(due);
   delivery.lane_ = lane;
   delivery.window_ = &window;
   delivery.slot_ = window.begin(now.steady);
-  delivery.began_ = now.wall;
-  delivery.has_attempt_marker_ = delivery.is_gone_ = false;
+  delivery.began_at_ = now.wall;
+  delivery.has_attempt_marker_ = delivery.is_message_gone_ = false;
   if (lane != Lane::stored) return adapter_->deliver(delivery);
   const keys::ServerId server = service_.store.server_of(ring::fingerprint32(delivery.due.key));
-  if (serves(delivery.due.key) && service_.member_lease.is_valid(server)) return read_row_and_send(delivery);
+  if (serves_key(delivery.due.key) && service_.member_lease.is_valid(server))
+    return read_row_and_send(delivery);
   if (!delivery.due.message && is_pinned_elsewhere(delivery.due.key)) return ask_pin_holder(delivery);
   delivery.finish(DueEnd::elsewhere);
 }
@@ -392,7 +395,7 @@ void Scheduler::take_permits(Delivery& delivery) {
   using enum Destinations::Taken;
   const auto taken = destinations_.take(delivery.due, std::span(permits).first(is_local ? 1 : 3));
   if (taken == waits) return delivery.release();
-  if (taken == too_many_wait) return message_ended(delivery, {.outcome = OwnResult::Outcome::busy});
+  if (taken == too_many_wait) return record_attempt_result(delivery, {.outcome = OwnResult::Outcome::busy});
   if (!is_local) delivery.leave_window();
   begin_attempt(delivery);
 }
@@ -401,7 +404,7 @@ void Scheduler::take_permits(Delivery& delivery) {
 // former owner.
 bool Scheduler::is_inherited(const Due& due) const {
   if (due.message->attempts.poison_status == PoisonStatus::inherited) return true;
-  if (due.message->due >= ring_changed_) return false;
+  if (due.message->due >= ring_changed_at_) return false;
   const std::int64_t since =
       ownership_history_.since(ring::fingerprint32(due.key));  // 0: here by pin or actor type
   return since == 0 || due.message->due < WallTime(Millis(since));
@@ -412,12 +415,13 @@ void Scheduler::begin_attempt(Delivery& delivery) {
   const bool is_suspect = needs_isolated_retry(due.message->attempts.poison_status);
   delivery.has_attempt_marker_ = is_suspect || is_inherited(due);
   if (is_suspect || !delivery.has_attempt_marker_) return send_message(delivery);
-  delivery.row.start(due.key, worker::RowEdit::Kind::change,
-                     store_attempt_marker(due.key, due.message->id, PoisonStatus::watched, delivery.is_gone_),
-                     [this, &delivery](const worker::RowEdit::End& end) {
-                       if (!end) return delivery.finish(DueEnd::failed);
-                       delivery.is_gone_ ? delivery.finish() : send_message(delivery);
-                     });
+  delivery.row.start(
+      due.key, worker::RowEdit::Kind::change,
+      store_attempt_marker(due.key, due.message->id, PoisonStatus::watched, delivery.is_message_gone_),
+      [this, &delivery](const worker::RowEdit::End& end) {
+        if (!end) return delivery.finish(DueEnd::failed);
+        delivery.is_message_gone_ ? delivery.finish() : send_message(delivery);
+      });
 }
 
 // A message without a delay continues its sender's trace. Any other message starts a new trace that links to
@@ -428,13 +432,13 @@ void Scheduler::send_message(Delivery& delivery) {
   const Message& message = *delivery.due.message;
   const MessageOptions& options = message.options();
   const auto give_up = [&](std::string cause, std::string_view remedy) {
-    message_ended(delivery,
-                  {.cause = std::move(cause), .remedy = remedy, .outcome = OwnResult::Outcome::unavailable});
+    record_attempt_result(
+        delivery, {.cause = std::move(cause), .remedy = remedy, .outcome = OwnResult::Outcome::unavailable});
   };
   if (!message.is_alarm() && message.target.empty())
     return give_up("it is an actor's reminder", "enable actors on this member, or cancel it");
   if (!options.cron.empty())
-    if (const auto next = calendar::next_time(options.cron, delivery.began_); !next)
+    if (const auto next = calendar::next_time(options.cron, delivery.began_at_); !next)
       return give_up(next.error(), "give all members the same tzdata");
 
   worker::OwnRequest request{.method = "POST", .target = message.target};
@@ -456,31 +460,32 @@ void Scheduler::send_message(Delivery& delivery) {
   }
   delivery.snapshot = {};
   delivery.send(
-      request, [this, &delivery](const OwnResult& result) { message_ended(delivery, result); },
+      request, [this, &delivery](const OwnResult& result) { record_attempt_result(delivery, result); },
       "ringside-forward-attempts");
 }
 
 // Records the result in the outbox. The next message need not wait until a success is stored, because if that
 // write is lost, the receiver's receipt (its stored record of the message) prevents a second run.
-void Scheduler::message_ended(Delivery& delivery, const OwnResult& result) {
+void Scheduler::record_attempt_result(Delivery& delivery, const OwnResult& result) {
   Due& due = delivery.due;
   const Message& message = *due.message;
   switch (end_of_delivery(due.key, message, result, delivery.has_attempt_marker_,
-                          [&] { return serves(due.key); })) {
+                          [&] { return serves_key(due.key); })) {
     case DeliveryEnd::cancelled: return delivery.finish();
     case DeliveryEnd::cancelled_after_attempt:
-      log_.failed(due.key, message, message,
-                  {.cause = "an attempt stored nothing, and the message was cancelled or erased meanwhile",
-                   .remedy = "a handler that erases its own key must not set state or an alarm"});
+      log_.record_failure(
+          due.key, message, message,
+          {.cause = "an attempt stored nothing, and the message was cancelled or erased meanwhile",
+           .remedy = "a handler that erases its own key must not set state or an alarm"});
       return delivery.finish();
     case DeliveryEnd::elsewhere: return delivery.finish(DueEnd::elsewhere);
-    case DeliveryEnd::removed_by_turn: log_.delivered(message); return delivery.finish();
+    case DeliveryEnd::removed_by_turn: log_.record_success(message); return delivery.finish();
     case DeliveryEnd::alarm_failed:
-      log_.failed(due.key, message, message, result);
+      log_.record_failure(due.key, message, message, result);
       due.pause = after_attempt(delivery, message, result).due - service_.now().wall;
       return delivery.finish(DueEnd::failed);
     case DeliveryEnd::record_failure: return record_failure(delivery, result);
-    case DeliveryEnd::remove: log_.delivered(message);
+    case DeliveryEnd::remove: log_.record_success(message);
   }
   delivery.row.start(
       due.key, worker::RowEdit::Kind::change,
@@ -493,7 +498,7 @@ void Scheduler::message_ended(Delivery& delivery, const OwnResult& result) {
 
 Message Scheduler::after_attempt(const Delivery& delivery, Message message, const OwnResult& result) {
   return messages::after_attempt(std::move(message),
-                                 {result.outcome, result.cause, delivery.began_, service_.now().wall,
+                                 {result.outcome, result.cause, delivery.began_at_, service_.now().wall,
                                   result.retry_after, delivery.due.message->attempts.poison_status},
                                  context_.rng, node_.outboxes.event_producer());
 }
@@ -512,8 +517,9 @@ void Scheduler::record_failure(Delivery& delivery, const OwnResult& result) {
     keys::Change change{.operations = keys::just(MessageChange{after.id, after})};
     if (after.is_dead()) after = after.as_dead_letter();
     if (after.is_dead() && !after.options().on_dead.empty())
-      add_notice(change.operations, outbox_of(snapshot.parts), on_dead_message(due.key, after, context_.rng));
-    if (!std::exchange(is_logged, true)) log_.failed(due.key, *before, after, result);
+      add_on_dead_notice(change.operations, outbox_of(snapshot.parts),
+                         on_dead_message(due.key, after, context_.rng));
+    if (!std::exchange(is_logged, true)) log_.record_failure(due.key, *before, after, result);
     return change;
   };
   delivery.row.start(
@@ -531,18 +537,18 @@ void Scheduler::on_cancelled(const Cancelled& message) {
   bool is_in_flight = false;
   for (Delivery& each : deliveries_)
     if (each.due.message && each.due.message->id == message.id && message.is_for(each.due.key))
-      is_in_flight = each.is_gone_ = true;
+      is_in_flight = each.is_message_gone_ = true;
   if (!message.tells_others) return;
   const auto& members = context_.view->members;
   const std::size_t most = is_in_flight ? 2 * limits::members_in_flight : limits::outbox_in_flight;
-  if (aborts_.size() >= most * members.size()) return;
+  if (abort_calls_.size() >= most * members.size()) return;
   const std::string target = std::string(abort_path) + "?id=" + to_string(message.id) +
                              "&callers=" + http::percent_encode(message.callers);
   for (const api::MemberView& member : members) {
     if (!api::may_use_keys(member)) continue;
-    const auto call = aborts_.emplace(aborts_.end(), context_);
+    const auto call = abort_calls_.emplace(abort_calls_.end(), context_);
     call->send({.method = "POST", .target = target, .timeout = limits::store_timeout, .node = member.name},
-               [this, call](const worker::OwnCall::Answer&) { aborts_.erase(call); });
+               [this, call](const worker::OwnCall::Answer&) { abort_calls_.erase(call); });
   }
 }
 
@@ -555,7 +561,7 @@ void Scheduler::ask_pin_holder(Delivery& delivery) {
       });
 }
 
-bool Scheduler::serves(std::string_view key) const {
+bool Scheduler::serves_key(std::string_view key) const {
   const ownership::Place place = worker::place_of(context_, key);
   if (place.rule == ownership::Place::Rule::holder &&
       service_.holder(key, ownership::PinUse::visit, Clock::now()).is_unannounced)

@@ -20,7 +20,7 @@ namespace ringside::messages {
   return {api::Code::app_ended, "the app or its member stopped while the message was in flight"};
 }
 
-[[nodiscard]] inline api::Problem attempt_is_late() {
+[[nodiscard]] inline api::Problem attempt_timeout_error() {
   return {api::Code::timeout, "no response within the message's timeout"};
 }
 
@@ -39,26 +39,30 @@ class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
     return worker::Next::go;
   }
 
+  // Called before an attempt goes to this member's app. Waits for the limiter if necessary.
   worker::Next on_app() override {
-    if (enter()) return worker::Next::go;
+    if (try_enter_limiter()) return worker::Next::go;
     forwarding_.key_awaited(Clock::now());
     exchange_.set_timer();
     return worker::Next::stop;
   }
 
+  // Called just before the request is sent to this member's app.
   void on_send(worker::UpstreamHead& head) override {
-    sent_ = Sent::to_app;
-    guard_.note_sent();
+    last_destination_ = Destination::to_app;
+    guard_.mark_sent_to_app();
     const std::string_view attempt = request_.feature_field(attempt_field);
     head.add(attempt_field, attempt.empty() ? "1" : attempt);
   }
 
+  // Called just before the request is forwarded to another member.
   void on_forward(worker::UpstreamHead& head) override {
-    sent_ = Sent::to_member;
+    last_destination_ = Destination::to_member;
     for (const std::string_view name : {attempt_field, isolated_retry_field})
       if (const std::string_view value = request_.feature_field(name); !value.empty()) head.add(name, value);
   }
 
+  // Called when the request's timer fires. Decides whether to keep waiting for the response.
   worker::Next on_timeout(const forward::Facts& facts) override {
     if (!forwarding_.is<forward::Attempting>() || facts.now < forwarding_.deadline() ||
         !exchange_.attempt().sent())
@@ -68,29 +72,34 @@ class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
       return answer(app_has_ended());
     // A handler may ignore a short timeout and crash the app later. An isolated retry is therefore watched
     // for at least as long as a normal turn may last.
-    const Millis own = request_.response_time(context_), usual = context_.config.forward.timeout;
-    const Millis watched = request_.feature_field(isolated_retry_field).empty() ? own : std::max(own, usual);
-    waited_ += own;
+    const Millis message_timeout = request_.response_time(context_), usual = context_.config.forward.timeout;
+    const Millis watch_time = request_.feature_field(isolated_retry_field).empty()
+                                  ? message_timeout
+                                  : std::max(message_timeout, usual);
+    waited_ += message_timeout;
     // A remote member allows the full timeout once for queueing, and again for the turn.
-    if (waited_ >= (forwarding_.at_app() ? watched : own + watched))
-      return forwarding_.at_app() && own < usual ? answer(attempt_is_late()) : worker::Next::go;
+    if (waited_ >= (forwarding_.at_app() ? watch_time : message_timeout + watch_time))
+      return forwarding_.at_app() && message_timeout < usual ? answer(attempt_timeout_error())
+                                                             : worker::Next::go;
     forwarding_.renew_deadline(facts.now);
     exchange_.set_timer();
     return worker::Next::stop;
   }
 
+  // Called before each routing decision is carried out. Ends the request if the app has died.
   worker::Next on_action(const forward::Action& action) override {
     if (forwarding_.routing().executed_maybe() && !turn_.has_had_conflict() && shows_app_died(action)) {
-      if (sent_ == Sent::to_app) guard_.note_end_of_app();
+      if (last_destination_ == Destination::to_app) guard_.record_app_crash();
       return answer(app_has_ended());
     }
     // An isolated retry keeps other deliveries out while it backs off before trying the same app again.
     if (worker::leaves_app(action) &&
-        (sent_ != Sent::to_app || !std::holds_alternative<forward::Wait>(action)))
-      leave();
+        (last_destination_ != Destination::to_app || !std::holds_alternative<forward::Wait>(action)))
+      leave_limiter();
     return worker::Next::go;
   }
 
+  // Called when forwarding has failed. Adjusts the error code that the sender will see.
   void on_failure(forward::Failure why, api::Problem& problem) override {
     using enum forward::Failure;
     if ((why == handover || why == timed_out || why == body_late) && !forwarding_.routing().executed_maybe())
@@ -105,7 +114,7 @@ class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
   // which the request continues and must remain cancellable.
   worker::Next on_response(worker::Response&) override {
     if (forwarding_.routing().local()) on_end();
-    sent_ = Sent::nowhere;
+    last_destination_ = Destination::nowhere;
     waited_ = {};
     return worker::Next::go;
   }
@@ -113,12 +122,12 @@ class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
   void on_end() override {
     timer_.cancel();
     guard_.end();
-    sent_ = Sent::nowhere;
+    last_destination_ = Destination::nowhere;
     waited_ = {};
   }
 
  private:
-  enum class Sent : std::uint8_t { nowhere, to_app, to_member };  // where the last attempt went
+  enum class Destination : std::uint8_t { nowhere, to_app, to_member };  // where the last attempt went
 
   // Call after an attempt was lost, to find out whether the app has died. A closed connection proves nothing,
   // because Go's server, for example, closes it after a panic. The app counts as dead only if it cannot
@@ -129,29 +138,31 @@ class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
     const bool is_lost = std::holds_alternative<forward::Wait>(action) ||
                          std::holds_alternative<forward::SendToApp>(action) ||
                          (end != nullptr && end->why == maybe_executed);
-    if (is_lost) return sent_ == Sent::to_member || context_.view->app.state != api::AppState::up;
+    if (is_lost)
+      return last_destination_ == Destination::to_member || context_.view->app.state != api::AppState::up;
     if (end == nullptr) return worker::leaves_app(action);
     return std::ranges::count(std::array{app_down, unreachable, kept_here, not_owner, no_owner}, end->why) >
            0;
   }
 
-  [[nodiscard]] bool enter() {
+  // Returns true if the delivery may start now.
+  [[nodiscard]] bool try_enter_limiter() {
     using enum DeliveryLimiter::Kind;
-    const std::string_view asked = request_.feature_field(isolated_retry_field);
+    const std::string_view isolated_retry_header = request_.feature_field(isolated_retry_field);
     const auto& [first, second, last] = isolated_retry_words;
-    const auto kind = asked.starts_with(first)    ? first_isolated
-                      : asked.starts_with(second) ? second_isolated
-                      : asked.starts_with(last)   ? last_isolated
-                                                  : usual;
+    const auto kind = isolated_retry_header.starts_with(first)    ? first_isolated
+                      : isolated_retry_header.starts_with(second) ? second_isolated
+                      : isolated_retry_header.starts_with(last)   ? last_isolated
+                                                                  : usual;
     // With a longer wait, the request would time out first and start over, indefinitely.
     Duration max_wait = std::min(request_.response_time(context_), context_.config.forward.timeout) / 2;
     if (kind == first_isolated) max_wait = std::min<Duration>(max_wait, limits::isolated_retry_time);
-    const Instant now = Clock::now(), opens = guard_.enter(kind, max_wait, now);
-    if (opens > now && opens != never) timer_.at(opens);
-    return opens == now;
+    const Instant now = Clock::now(), admitted_at = guard_.enter(kind, max_wait, now);
+    if (admitted_at > now && admitted_at != never) timer_.at(admitted_at);
+    return admitted_at == now;
   }
 
-  void leave() {
+  void leave_limiter() {
     timer_.cancel();
     guard_.leave();
   }
@@ -160,8 +171,8 @@ class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
     if (!guard_.is_waiting()) return;
     const forward::Facts facts = exchange_.facts();
     if (!forwarding_.routing().is_ours(facts.cluster))
-      leave();
-    else if (!enter())
+      leave_limiter();
+    else if (!try_enter_limiter())
       return;
     act(forwarding_.key_free(facts));
   }
@@ -175,7 +186,7 @@ class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
 
   const keys::Turn& turn_;
   DeliveryGuard guard_;
-  Sent sent_ = Sent::nowhere;
+  Destination last_destination_ = Destination::nowhere;
   Millis waited_{};  // the sum of the timeouts that have expired so far
   net::Timer timer_{context_.timers, [this] { on_limiter_change(); }};
 };
@@ -188,6 +199,7 @@ class IsolatedRetryStage final : public worker::Stage {
   IsolatedRetryStage(worker::HttpExchange& exchange, const keys::Turn& turn, const Node& node)
       : Stage(exchange), turn_(turn), node_(node) {}
 
+  // Called before an attempt goes to this member's app.
   worker::Next on_app() override {
     // A message that the key has sent to itself gets no receipt, so it must still be in the outbox.
     if (turn_.request().delivery && turn_.request().is_own_delivery &&
@@ -201,14 +213,15 @@ class IsolatedRetryStage final : public worker::Stage {
 
     forwarding_.slots_taken(never);
     exchange_.set_timer();
-    if (!call_) call_ = std::make_unique<worker::OwnCall>(context_);
+    if (!marker_call_) marker_call_ = std::make_unique<worker::OwnCall>(context_);
     const std::string outbox = http::percent_decode(isolated_retry).value_or(""),
                       target = std::string(isolated_retry_path) + "?id=" + request_.metadata.delivery;
-    call_->send({.key = outbox, .method = "POST", .target = target, .timeout = limits::store_timeout},
-                [this](const worker::OwnCall::Answer& marked) { on_marked(marked.status); });
+    marker_call_->send({.key = outbox, .method = "POST", .target = target, .timeout = limits::store_timeout},
+                       [this](const worker::OwnCall::Answer& marked) { on_marker_response(marked.status); });
     return worker::Next::stop;
   }
 
+  // Called just before the request is sent to the app.
   void on_send(worker::UpstreamHead&) override {
     if (context_.config.app.max_concurrency > 0) renew_deadline();  // it may have waited for a slot
   }
@@ -222,11 +235,12 @@ class IsolatedRetryStage final : public worker::Stage {
   }
 
   worker::Next on_response(worker::Response&) override {
-    return has_attempt_marker_ && Clock::now() > deadline_ ? answer(attempt_is_late()) : worker::Next::go;
+    return has_attempt_marker_ && Clock::now() > deadline_ ? answer(attempt_timeout_error())
+                                                           : worker::Next::go;
   }
 
   void on_end() override {
-    if (std::exchange(has_attempt_marker_, false) && call_) call_->cancel();
+    if (std::exchange(has_attempt_marker_, false) && marker_call_) marker_call_->cancel();
   }
 
  private:
@@ -246,9 +260,10 @@ class IsolatedRetryStage final : public worker::Stage {
            routes::find_callback(context_.view->callbacks, request_.http().method, target) == nullptr;
   }
 
+  // Fails the request in a way that makes the sender retry without counting an attempt.
   worker::Next postpone() { return answer({api::Code::overloaded, "the delivery cannot start right now"}); }
 
-  void on_marked(int status) {
+  void on_marker_response(int status) {
     if (status == 412) return void(answer(message_is_gone()));
     if (status != 204 || !forwarding_.routing().is_ours(exchange_.facts().cluster)) return void(postpone());
     forwarding_.slot_free(exchange_.facts());
@@ -259,7 +274,7 @@ class IsolatedRetryStage final : public worker::Stage {
   const Node& node_;
   bool has_attempt_marker_ = false;  // the attempt marker has been stored or requested
   Instant deadline_{};               // DeliveryStage lets an isolated retry run past this deadline
-  std::unique_ptr<worker::OwnCall> call_;
+  std::unique_ptr<worker::OwnCall> marker_call_;
 };
 
 }  // namespace ringside::messages

@@ -40,10 +40,10 @@ const store::TableSchema message_table({
                 {"ringside_messages_failing", "(key, slice, number, due, failures) WHERE failures > 0"}},
 });
 
-const std::string is_living_sql = "number < " + std::to_string(first_dead_number),
+const std::string is_pending_sql = "number < " + std::to_string(first_dead_number),
                   is_dead_sql = "number >= " + std::to_string(first_dead_number);
 
-std::string take_text(std::string_view& line) {
+std::string take_decoded_word(std::string_view& line) {
   return store::key_of(take_until(line, ' '));
 }
 
@@ -67,7 +67,7 @@ std::string request_column(const Message& message) {
   return text;
 }
 
-KeyedMessage message_of(const store::ResultRow& row) {
+KeyedMessage message_from_row(const store::ResultRow& row) {
   std::string_view rest = row.text(6);
   auto words = take_until(rest, '\n'), target = take_until(rest, '\n'), type = take_until(rest, '\n'),
        context = take_until(rest, '\n');
@@ -91,8 +91,8 @@ KeyedMessage message_of(const store::ResultRow& row) {
     message.attempts = parse_attempts(take_until(words, ' '));
     const Millis timeout(integer_or(take_until(words, ' '), 0));
     const std::int64_t most_runs = integer_or(take_until(words, ' '), 0);
-    message.set_options({take_text(words), take_text(words), timeout, most_runs, take_text(context),
-                         take_text(context), take_text(context)});
+    message.set_options({take_decoded_word(words), take_decoded_word(words), timeout, most_runs,
+                         take_decoded_word(context), take_decoded_word(context), take_decoded_word(context)});
   }
   return {store::key_of(row.text(0)), std::make_shared<const Message>(std::move(message))};
 }
@@ -120,6 +120,7 @@ class MessageTables final : public store::PartTables {
                     .tables = {&message_table},
                     .store_column = "paused"}) {}
 
+  // The value of the summary column that the constructor declares, in the key's row of ringside_state.
   [[nodiscard]] std::int64_t summarise(const keys::Part& part) const override {
     return store::millis(next_due(static_cast<const Outbox*>(&part)));
   }
@@ -132,40 +133,42 @@ class MessageTables final : public store::PartTables {
             "SELECT key, (SELECT count(*) FROM ringside_messages AS own WHERE own.key = ringside_state.key "
             "AND own.slice = ringside_state.slice AND " +
             is_dead_sql + ") FROM ringside_state WHERE ",
-        select_living = "SELECT " + message_table.column_names + " FROM ringside_messages WHERE " +
-                        is_living_sql + " AND ";
+        select_pending = "SELECT " + message_table.column_names + " FROM ringside_messages WHERE " +
+                         is_pending_sql + " AND ";
     std::map<std::string, std::int64_t> dead;
-    std::map<std::string, std::vector<MessagePtr>> living;
+    std::map<std::string, std::vector<MessagePtr>> pending;
     auto done = db.select_of_keys(count_dead, wanted.keys, [&](const store::ResultRow& row) {
       dead[store::key_of(row.text(0))] = row.number(1);
     });
     if (done)
-      done = db.select_of_keys(select_living, wanted.keys, [&](const store::ResultRow& row) {
-        auto [key, message] = message_of(row);
-        living[std::move(key)].push_back(std::move(message));
+      done = db.select_of_keys(select_pending, wanted.keys, [&](const store::ResultRow& row) {
+        auto [key, message] = message_from_row(row);
+        pending[std::move(key)].push_back(std::move(message));
       });
     if (!done) return std::move(done).error();
 
     std::vector<keys::PartPtr> parts;
     for (std::size_t i = 0; i < wanted.keys.size(); ++i) {
       const std::string key(wanted.keys[i]);
-      std::ranges::sort(living[key], {}, &Message::number);
-      parts.push_back(Outbox::make(living[key], dead[key], wanted.versions[i]));
+      std::ranges::sort(pending[key], {}, &Message::number);
+      parts.push_back(Outbox::make(pending[key], dead[key], wanted.versions[i]));
     }
     return parts;
   }
 
+  // Turns the difference between the key's old and new data into SQL rows.
   void write(const keys::Write& write, store::PartRows& rows) const override {
-    const OutboxPtr had = outbox_of(write.had), has = outbox_of(write.row.parts);
-    for (const MessagePtr& each : only_in(had, has)) rows.remove_by_id(message_table, each->id);
-    for (const MessagePtr& each : only_in(has, had)) insert_message(*each, rows);
-    if (!has) return;
-    for (const Outbox::DeadChange& each : has->dead_changes) {
+    const OutboxPtr before = outbox_of(write.had), after = outbox_of(write.row.parts);
+    for (const MessagePtr& each : only_in(before, after)) rows.remove_by_id(message_table, each->id);
+    for (const MessagePtr& each : only_in(after, before)) insert_message(*each, rows);
+    if (!after) return;
+    for (const Outbox::DeadChange& each : after->dead_changes) {
       rows.remove_by_id(message_table, each.id);
       if (each.message) insert_message(*each.message, rows);
     }
   }
 
+  // Returns those of `ids` that are still in an outbox, so that their receivers keep recognising duplicates.
   [[nodiscard]] store::Answer<std::set<keys::RepeatId>> undelivered(
       store::Sql& db, std::span<const keys::RepeatId> ids) const override {
     std::set<keys::RepeatId> found;
@@ -181,19 +184,19 @@ class MessageTables final : public store::PartTables {
 }  // namespace
 
 const store::PartTables& tables() {
-  static const MessageTables all;
-  return all;
+  static const MessageTables instance;
+  return instance;
 }
 
 store::Answer<DeadMessages> find_dead(store::Sql& db, std::string_view key, const MessageChoice& choice) {
-  const std::string of_key = " WHERE key = $1 AND slice = $2", encoded = store::key_text(key),
-                    messages = "SELECT " + message_table.column_names + " FROM ringside_messages" + of_key;
+  const std::string where_key = " WHERE key = $1 AND slice = $2", encoded = store::key_text(key),
+                    messages = "SELECT " + message_table.column_names + " FROM ringside_messages" + where_key;
   const std::int64_t slice = ring::slice_of(key);
   DeadMessages found;
   const auto add = [&](const store::ResultRow& row) {
-    if (auto message = message_of(row).message; choice.has(*message)) found.messages.push_back(message);
+    if (auto message = message_from_row(row).message; choice.has(*message)) found.messages.push_back(message);
   };
-  auto done = db.select("SELECT version FROM ringside_state" + of_key, {encoded, slice},
+  auto done = db.select("SELECT version FROM ringside_state" + where_key, {encoded, slice},
                         [&](const store::ResultRow& row) { found.since = {row.number(0)}; });
   for (const keys::RepeatId handle : choice.handles)
     if (done) done = db.select(messages + " AND number = $3", {encoded, slice, dead_number(handle)}, add);
@@ -226,7 +229,7 @@ store::Answer<MessageCounts> count_messages(store::Sql& db, const ring::Slices& 
       "SELECT CAST(sum(count) AS bigint), min(next_message) FROM (SELECT next_message, (SELECT count(*) FROM "
       "ringside_messages AS own WHERE own.key = ringside_state.key AND own.slice = ringside_state.slice "
       "AND " +
-          is_living_sql + " AND due <= $2) AS count FROM ringside_state",
+          is_pending_sql + " AND due <= $2) AS count FROM ringside_state",
       "next_message > 0 AND next_message <= $2 ORDER BY next_message LIMIT " +
           std::to_string(limits::counted_outboxes) + ") AS outboxes"};
   const store::ShardSql alarms{"SELECT count(*), min(alarm) FROM (SELECT alarm FROM ringside_state",
@@ -285,8 +288,9 @@ store::Answer<store::Page<KeyedMessage>> list_messages(store::Sql& db, const Mes
                       store::key_text(scan.prefix) + "\x7f", rows},
                      on_row);
   };
-  return store::read_page(most, read, message_of,
-                          [&](const store::ResultRow& row) { return scan.has(*message_of(row).message); });
+  return store::read_page(most, read, message_from_row, [&](const store::ResultRow& row) {
+    return scan.has(*message_from_row(row).message);
+  });
 }
 
 }  // namespace ringside::messages

@@ -58,8 +58,8 @@ Result<MessageQuery, api::Problem> read_message_query(const api::Query& query, i
                                             "receiver", "receiver_prefix", "path",  "cause", "after"};
   if (auto problem = api::refuse_other_parameters(query, known, {"failing"})) return std::move(*problem);
   const auto text = [&query](std::string_view name) { return std::string(query.get(name).value_or("")); };
-  const std::string state = text("state"), receiver = text("receiver"), receivers = text("receiver_prefix"),
-                    path = text("path"), cause = text("cause");
+  const std::string state = text("state"), receiver = text("receiver"),
+                    receiver_prefix = text("receiver_prefix"), path = text("path"), cause = text("cause");
   if (!state.empty() && std::ranges::count(message_states, state) == 0)
     return api::Problem{api::Code::bad_request,
                         "state must be one of " + joined(message_states, ", ") + ", not " + quote(state)};
@@ -73,20 +73,22 @@ Result<MessageQuery, api::Problem> read_message_query(const api::Query& query, i
     return api::Problem{api::Code::bad_request,
                         "after must be a number and a key, as in a page's `next` link"};
 
-  const auto has = [=](const Message& message) {
+  const auto matches_filters = [=](const Message& message) {
     return (state.empty() || (state == "dead") == message.is_dead()) &&
-           (receiver.empty() || message.receiver == receiver) && message.receiver.starts_with(receivers) &&
+           (receiver.empty() || message.receiver == receiver) &&
+           message.receiver.starts_with(receiver_prefix) &&
            (path.empty() || matches_path(path, message.path())) && message.cause.find(cause) != cause.npos;
   };
   const bool only_failed = query.flag("failing") || state == "failing" || state == "dead" || !cause.empty();
   // When one key is listed, the default page is large enough for all of its messages, not counting dead
   // letters.
-  MessageQuery asked{{text("key"), text("prefix"), std::string(after), *number, only_failed, has},
-                     query.get("key") && !query.get("limit") ? limits::state_list_rows : most,
-                     state};
+  MessageQuery parsed{
+      {text("key"), text("prefix"), std::string(after), *number, only_failed, matches_filters},
+      query.get("key") && !query.get("limit") ? limits::state_list_rows : most,
+      state};
   for (const auto& [name, value] : query.parts())
-    if (name != "after") asked.parameters += name + "=" + http::percent_encode(value) + "&";
-  return asked;
+    if (name != "after") parsed.parameters += name + "=" + http::percent_encode(value) + "&";
+  return parsed;
 }
 
 Result<MessageChoice, api::Problem> read_message_choice(std::string_view target, std::string_view suffix) {
@@ -125,21 +127,21 @@ api::Problem no_such_message(const MessageChoice& choice, bool must_have_failed)
               "lists both."};
 }
 
-std::string message_page(const store::Page<KeyedMessage>& page, const MessageQuery& asked,
-                         const MessageStates& states) {
+std::string render_message_list(const store::Page<KeyedMessage>& page, const MessageQuery& parsed,
+                                const MessageStates& states) {
   api::Json messages = api::Json::array();
   for (const KeyedMessage& each : page.items)
-    if (asked.state.empty() || asked.state == state_of(*each.message, states))
+    if (parsed.state.empty() || parsed.state == state_of(*each.message, states))
       messages.push_back(message_json(each, states));
   api::Json body{{"messages", std::move(messages)}};
   if (page.last)
-    body["next"] = "/v1/messages?" + asked.parameters +
+    body["next"] = "/v1/messages?" + parsed.parameters +
                    "after=" + std::to_string(page.last->message->number) + "-" +
                    http::percent_encode(page.last->key);
   return api::dump(body) + "\n";
 }
 
-std::string whole_message(const KeyedMessage& keyed, const MessageStates& states) {
+std::string render_message_with_body(const KeyedMessage& keyed, const MessageStates& states) {
   api::Json json = message_json(keyed, states);
   if (const keys::ValuePtr& body = keyed.message->body) {
     if (!body->type().empty()) json["type"] = body->type();
@@ -148,7 +150,7 @@ std::string whole_message(const KeyedMessage& keyed, const MessageStates& states
   return api::dump(json) + "\n";
 }
 
-std::string paused_page(const PausedPaths& paused) {
+std::string render_paused_paths(const PausedPaths& paused) {
   return api::dump(api::Json{{"paths", paused.patterns}}) + "\n";
 }
 

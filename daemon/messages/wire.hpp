@@ -36,13 +36,15 @@ struct MessageQuery {
 // ids.
 [[nodiscard]] Result<MessageChoice, api::Problem> read_message_choice(std::string_view target,
                                                                       std::string_view suffix);
+// Like read_message_choice(), for a name or list of ids that has already been extracted.
 [[nodiscard]] Result<MessageChoice, api::Problem> message_choice(std::string_view name,
                                                                  std::string_view receiver);
 [[nodiscard]] api::Problem no_such_message(const MessageChoice&, bool must_have_failed);
 
-[[nodiscard]] std::string message_page(const store::Page<KeyedMessage>&, const MessageQuery&,
-                                       const MessageStates&);
-[[nodiscard]] std::string whole_message(const KeyedMessage&, const MessageStates&);  // with its body
-[[nodiscard]] std::string paused_page(const PausedPaths&);
+[[nodiscard]] std::string render_message_list(const store::Page<KeyedMessage>&, const MessageQuery&,
+                                              const MessageStates&);
+[[nodiscard]] std::string render_message_with_body(const KeyedMessage&,
+                                                   const MessageStates&);  // with its body
+[[nodiscard]] std::string render_paused_paths(const PausedPaths&);
 
 }  // namespace ringside::messages

@@ -17,9 +17,12 @@ class Worker final : public worker::FeatureWorker {
   WorkerDeliveries deliveries;
 
  private:
+  // Adds the stages (steps in the handling of a request) that a request needs if it delivers a message.
   void choose_stages(worker::FeatureStages&) override;
+  // Called just before a request's changes are committed. Attaches its trace to the messages that it sends.
   void before_commit(const worker::IncomingRequest&, keys::Change&) override;
   void start() override;
+  // Called when the view (this member's picture of the cluster) has changed.
   void on_view(const worker::ViewChange&) override;
   void drain() override;
   void cut(worker::Cut) override;  // aborts the selected kind of requests in flight

@@ -26,22 +26,22 @@ class BlockingWork {
   template <class Input, class Work, class Done>
   void run(Input input, Work work, Done done) {
     waiting_.push_back([this, input = std::move(input), work = std::move(work), done = std::move(done)] {
-      const auto keeps_running = boost::asio::make_work_guard(io_);
-      boost::asio::post(thread_, [this, keeps_running, work, done, taken = input()]() mutable {
-        auto result = std::make_shared<decltype(work(std::move(taken)))>(work(std::move(taken)));
+      const auto work_guard = boost::asio::make_work_guard(io_);
+      boost::asio::post(thread_, [this, work_guard, work, done, job_input = input()]() mutable {
+        auto result = std::make_shared<decltype(work(std::move(job_input)))>(work(std::move(job_input)));
         boost::asio::post(io_, [this, done, result, alive = std::weak_ptr(alive_)] {
           if (alive.expired()) return;
           done(std::move(*result));
           waiting_.pop_front();
-          next();
+          start_next_job();
         });
       });
     });
-    if (waiting_.size() == 1) next();
+    if (waiting_.size() == 1) start_next_job();
   }
 
  private:
-  void next() {
+  void start_next_job() {
     if (!waiting_.empty()) waiting_.front()();
   }
 

@@ -35,9 +35,9 @@ struct Connector::State : std::enable_shared_from_this<State> {
         on_done(std::move(done)),
         timeout(time),
         error_pause(pause),
-        over(timers, [this] { on_deadline(); }),
-        next(timers, [this] { dial_next(); }),
-        again(timers, [this] { dial_unix(); }) {
+        deadline_timer(timers, [this] { on_deadline(); }),
+        next_address_timer(timers, [this] { dial_next(); }),
+        unix_retry_timer(timers, [this] { dial_unix(); }) {
     endpoints.reserve(to.size());
     for (const Address& address : to) endpoints.push_back(endpoint_of(address));
     sockets.reserve(to.size());
@@ -54,11 +54,11 @@ struct Connector::State : std::enable_shared_from_this<State> {
   void dial_next() {
     const std::size_t index = sockets.size();
     sockets.emplace_back(io.get_executor());
-    ++pending;
+    ++pending_attempts;
     if (index + 1 < endpoints.size())
-      next.after(std::min<Duration>(limits::next_address_time, timeout / endpoints.size()));
+      next_address_timer.after(std::min<Duration>(limits::next_address_time, timeout / endpoints.size()));
     else
-      next.cancel();
+      next_address_timer.cancel();
     boost::system::error_code not_opened;
     sockets[index].open(endpoints[index].protocol(), not_opened);
     if (not_opened) return on_result(index, not_opened);
@@ -72,12 +72,12 @@ struct Connector::State : std::enable_shared_from_this<State> {
 
   void on_result(std::size_t index, boost::system::error_code error) {
     if (!on_done) return;
-    --pending;
+    --pending_attempts;
     if (!error) return succeed(index);
     close(sockets[index]);
     if (!failure || !nobody_listens(failure)) failure = error;
     if (sockets.size() < endpoints.size()) return dial_next();
-    if (pending == 0) fail(failure);
+    if (pending_attempts == 0) fail(failure);
   }
 
   // Checks the sockets before reporting a timeout, because a busy thread may run this timer before it notices
@@ -88,13 +88,13 @@ struct Connector::State : std::enable_shared_from_this<State> {
       sockets[index].remote_endpoint(not_connected);
       if (!not_connected) return succeed(index);
     }
-    finish(pending == 0 ? failure : make_error_code(Errc::timed_out));
+    finish(pending_attempts == 0 ? failure : make_error_code(Errc::timed_out));
   }
 
   void fail(boost::system::error_code error) {
     failure = error;
     if (nobody_listens(error) || error_pause == Duration::zero()) return finish(error);
-    over.after(error_pause);
+    deadline_timer.after(error_pause);
   }
 
   // Calls connect(2) directly, because Asio would treat EAGAIN (a full accept queue) as success. There is
@@ -108,12 +108,12 @@ struct Connector::State : std::enable_shared_from_this<State> {
     if (::connect(socket.native_handle(), endpoints[index].data(),
                   static_cast<socklen_t>(endpoints[index].size())) == 0)
       return on_result(index, {});
-    if (errno == EAGAIN) return again.after(limits::accept_queue_pause);
+    if (errno == EAGAIN) return unix_retry_timer.after(limits::accept_queue_pause);
     on_result(index, {errno, boost::system::system_category()});
   }
 
   void succeed(std::size_t index) {
-    accepted = index;
+    accepted_index = index;
     Socket connected = std::move(sockets[index]);
     tune(connected);
     boost::system::error_code ignored;
@@ -123,15 +123,15 @@ struct Connector::State : std::enable_shared_from_this<State> {
 
   void finish(Result<Socket> result) {
     const auto done = std::exchange(on_done, nullptr);
-    give_up();
+    cancel_attempts();
     if (done) done(std::move(result));
   }
 
-  void give_up() {
+  void cancel_attempts() {
     on_done = nullptr;
-    over.cancel();
-    next.cancel();
-    again.cancel();
+    deadline_timer.cancel();
+    next_address_timer.cancel();
+    unix_retry_timer.cancel();
     for (Socket& socket : sockets) close(socket);
   }
 
@@ -144,13 +144,14 @@ struct Connector::State : std::enable_shared_from_this<State> {
   OnDone on_done;
   const Duration timeout, error_pause;
   std::vector<Endpoint> endpoints;
-  std::vector<Socket> sockets;  // one per dialled endpoint; reserved up front, so they never move
-  std::size_t pending = 0;      // attempts in progress
-  std::size_t accepted = 0;
+  std::vector<Socket> sockets;       // one per dialled endpoint; reserved up front, so they never move
+  std::size_t pending_attempts = 0;  // attempts in progress
+  std::size_t accepted_index = 0;
   boost::system::error_code failure;
-  // `over` fires at the overall timeout or after error_pause; `next` starts the attempt on the next address.
-  Timer over, next;
-  Timer again;  // retries the connect while a unix socket's accept queue is full
+  // `deadline_timer` fires at the overall timeout or after error_pause; `next_address_timer` starts the
+  // attempt on the next address.
+  Timer deadline_timer, next_address_timer;
+  Timer unix_retry_timer;  // retries the connect while a unix socket's accept queue is full
 };
 
 Connector::Connector(boost::asio::io_context& io, Timers& timers, const std::vector<Address>& to,
@@ -159,17 +160,17 @@ Connector::Connector(boost::asio::io_context& io, Timers& timers, const std::vec
   boost::asio::post(io, [state = state_] {
     if (!state->on_done) return;
     if (state->endpoints.empty()) return state->fail(boost::asio::error::host_not_found);
-    state->over.after(state->timeout);
+    state->deadline_timer.after(state->timeout);
     state->dial_next();
   });
 }
 
 Connector::~Connector() {
-  state_->give_up();
+  state_->cancel_attempts();
 }
 
 std::size_t Connector::accepted_by() const {
-  return state_->accepted;
+  return state_->accepted_index;
 }
 
 }  // namespace ringside::net

@@ -23,30 +23,30 @@ FileStamps stamps_of(std::span<const std::string> paths) {
 }
 
 FileWatch::FileWatch(boost::asio::io_context& io, std::function<void()> changed)
-    : io_(io), changed_(std::move(changed)) {}
+    : io_(io), on_change_(std::move(changed)) {}
 
 void FileWatch::follow(FileStamps known) {
-  ++follows_;
-  last_ = known_ = std::move(known);
-  if (known_.empty()) return timer_.cancel();
+  ++generation_;
+  polled_stamps_ = reloaded_stamps_ = std::move(known);
+  if (reloaded_stamps_.empty()) return timer_.cancel();
   if (!blocking_) blocking_.emplace(io_);
   timer_.after(limits::file_check_time);
 }
 
-void FileWatch::check() {
+void FileWatch::poll_files() {
   std::vector<std::string> paths;
-  for (const auto& [path, stamp] : known_) paths.push_back(path);
+  for (const auto& [path, stamp] : reloaded_stamps_) paths.push_back(path);
   blocking_->run([paths] { return paths; }, [](const auto& all) { return stamps_of(all); },
-                 [this, follows = follows_](FileStamps found) {
-                   if (follows == follows_) compare(std::move(found));
+                 [this, generation = generation_](FileStamps found) {
+                   if (generation == generation_) report_if_settled(std::move(found));
                  });
 }
 
-void FileWatch::compare(FileStamps found) {
+void FileWatch::report_if_settled(FileStamps found) {
   timer_.after(limits::file_check_time);
-  if (std::exchange(last_, found) != found || found == known_) return;
-  known_ = std::move(found);
-  changed_();
+  if (std::exchange(polled_stamps_, found) != found || found == reloaded_stamps_) return;
+  reloaded_stamps_ = std::move(found);
+  on_change_();
 }
 
 }  // namespace ringside::net

@@ -35,15 +35,15 @@ class FileWatch {
   void follow(FileStamps known);
 
  private:
-  void check();
-  void compare(FileStamps found);
+  void poll_files();
+  void report_if_settled(FileStamps found);
 
   boost::asio::io_context& io_;
-  std::function<void()> changed_;
-  FileStamps known_, last_;    // as of the last reload, and as of the last poll
-  std::uint64_t follows_ = 0;  // counts follow() calls, so that a poll begun before one is ignored
+  std::function<void()> on_change_;
+  FileStamps reloaded_stamps_, polled_stamps_;  // as of the last reload, and as of the last poll
+  std::uint64_t generation_ = 0;  // counts follow() calls, so that a poll begun before one is ignored
   Timers timers_{io_};
-  Timer timer_{timers_, [this] { check(); }};
+  Timer timer_{timers_, [this] { poll_files(); }};
   std::optional<BlockingWork> blocking_;  // owns a thread, so created only if there are files to watch
 };
 

@@ -1,6 +1,6 @@
 // Caches the IP addresses of one configured peer, such as the app or a webhook server. The peer's name is
-// resolved in the background every limits::host_refresh_time, and sooner after refresh_soon() or while no address is
-// known. Once the name has been resolved, a slow or dead name server therefore causes no delays.
+// resolved in the background every limits::host_refresh_time, and sooner after refresh_soon() or while no
+// address is known. Once the name has been resolved, a slow or dead name server therefore causes no delays.
 //
 // The cached addresses are kept while lookups fail, because a DNS outage doesn't take the peer down. They are
 // dropped only after the name servers have reported "no such name" for limits::host_gone_time, since the
@@ -41,17 +41,17 @@ class HostWatch {
  private:
   void look_up();
   void on_resolved(const Resolved&);
-  void take(const std::vector<std::string>& found);
+  void replace_addresses(const std::vector<std::string>& found);
 
-  std::function<void()> changed_;
+  std::function<void()> on_change_;
   SeedResolver resolver_;
   Timer timer_;
   Address host_;
   std::vector<Address> addresses_;
   std::string trouble_;
-  bool looking_ = false;
-  Instant looked_up_{};
-  Instant gone_since_ = never;
+  bool is_resolving_ = false;
+  Instant looked_up_at_{};
+  Instant name_missing_since_ = never;
 };
 
 }  // namespace ringside::net

@@ -28,7 +28,7 @@ namespace {
 constexpr int backlog = 1024;
 
 // Returns the text for an errno, followed by a remedy if there is one.
-std::string explain(int error, std::string_view option) {
+std::string explain_errno(int error, std::string_view option) {
   const std::string text = std::strerror(error);
   switch (error) {
     case EADDRINUSE:
@@ -46,10 +46,10 @@ std::string explain(int error, std::string_view option) {
 }
 
 // Closes the socket after a failed system call, and returns the explanation of errno.
-std::string abandon(int fd, std::string_view option) {
+std::string close_and_explain(int fd, std::string_view option) {
   const int error = errno;
   ::close(fd);
-  return explain(error, option);
+  return explain_errno(error, option);
 }
 
 // Whether `name` is a socket file left behind by a killed daemon, that is, one that nobody listens on.
@@ -69,17 +69,17 @@ Result<int, std::string> open_unix(const Address& address, std::string_view opti
   name.sun_family = AF_UNIX;
   address.unix_path.copy(name.sun_path, sizeof name.sun_path - 1);
   const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (fd < 0) return explain(errno, option);
+  if (fd < 0) return explain_errno(errno, option);
   if (is_stale_socket(name)) ::unlink(name.sun_path);
   if (::bind(fd, reinterpret_cast<const sockaddr*>(&name), sizeof name) != 0 ||
       ::chmod(name.sun_path, 0660) != 0 || ::listen(fd, backlog) != 0)
-    return abandon(fd, option);
+    return close_and_explain(fd, option);
   return fd;
 }
 
 // If a name has addresses of both families, the IPv4 one is used, because most tools expect the daemon on
 // 127.0.0.1.
-const addrinfo& chosen(const addrinfo& found) {
+const addrinfo& preferred_address(const addrinfo& found) {
   for (const addrinfo* each = &found; each != nullptr; each = each->ai_next)
     if (each->ai_family == AF_INET) return *each;
   return found;
@@ -94,13 +94,13 @@ Result<int, std::string> open_tcp(Address& address, std::string_view option) {
   const int code = ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
   if (code != 0) return std::string(::gai_strerror(code));
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> guard(found, &::freeaddrinfo);
-  const addrinfo& at = chosen(*found);
+  const addrinfo& at = preferred_address(*found);
   const int fd = ::socket(at.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0 && errno == EAFNOSUPPORT && address.host == "::") {
     address.host = "0.0.0.0";
     return open_tcp(address, option);
   }
-  if (fd < 0) return explain(errno, option);
+  if (fd < 0) return explain_errno(errno, option);
   set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
   if (at.ai_family == AF_INET6) set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, address.host == "::" ? 0 : 1);
   tune_for_loopback(fd, at.ai_addr);
@@ -108,7 +108,7 @@ Result<int, std::string> open_tcp(Address& address, std::string_view option) {
   socklen_t size = sizeof bound;
   if (::bind(fd, at.ai_addr, at.ai_addrlen) != 0 || ::listen(fd, backlog) != 0 ||
       ::getsockname(fd, reinterpret_cast<sockaddr*>(&bound), &size) != 0)
-    return abandon(fd, option);
+    return close_and_explain(fd, option);
   address.port = ntohs(bound.ss_family == AF_INET6 ? reinterpret_cast<const sockaddr_in6&>(bound).sin6_port
                                                    : reinterpret_cast<const sockaddr_in&>(bound).sin_port);
   return fd;
@@ -206,22 +206,22 @@ struct Acceptor::State : std::enable_shared_from_this<State> {
     acceptor.async_wait(Socket::wait_read, [self = shared_from_this()](boost::system::error_code error) {
       if (error == boost::asio::error::operation_aborted || !self->on_accept) return;
       if (error) return self->pause_after(error);
-      self->take_some({});
+      self->accept_batch({});
     });
   }
 
   // An idle thread accepts one connection at a time, so that a burst is spread over all threads. A busy
   // thread rarely gets here, so it accepts more, in proportion to the time it has spent on `other_work`.
   // Otherwise new clients and health probes would wait in the accept queue for seconds.
-  void take_some(Duration other_work) {
+  void accept_batch(Duration other_work) {
     boost::system::error_code error;
-    const auto most =
+    const auto batch_size =
         std::min<Duration::rep>(1 + other_work / limits::work_per_accept, limits::accepts_at_once);
-    for (int taken = 0; taken < most && !error && on_accept; ++taken) error = take_one();
+    for (int accepted = 0; accepted < batch_size && !error && on_accept; ++accepted) error = accept_one();
     if (!on_accept) return;
     if (!error)
       return boost::asio::post(acceptor.get_executor(), [self = shared_from_this(), since = Clock::now()] {
-        self->take_some(Clock::now() - since);
+        self->accept_batch(Clock::now() - since);
       });
 
     const bool exhausted = error == boost::asio::error::no_descriptors || error.value() == ENFILE ||
@@ -242,7 +242,7 @@ struct Acceptor::State : std::enable_shared_from_this<State> {
     });
   }
 
-  boost::system::error_code take_one() {
+  boost::system::error_code accept_one() {
     boost::system::error_code error;
     Socket socket = acceptor.accept(peer, error);
     if (error) return error;
@@ -271,7 +271,7 @@ Acceptor::Acceptor(boost::asio::io_context& io, const ListeningSocket& listening
 void Acceptor::drain_accept_queue() {
   if (!state_->address.is_unix()) drop_syns(state_->acceptor.native_handle());
   for (;;)
-    if (const auto error = state_->take_one(); error && error != boost::asio::error::connection_aborted)
+    if (const auto error = state_->accept_one(); error && error != boost::asio::error::connection_aborted)
       return;
 }
 

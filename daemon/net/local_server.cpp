@@ -13,10 +13,10 @@
 namespace ringside::net {
 namespace {
 
-// Calls `take` with the inet_diag_msg of each TCP socket whose local port is `port` (0: any) and whose state
+// Calls `visit` with the inet_diag_msg of each TCP socket whose local port is `port` (0: any) and whose state
 // is in the bit mask `states`.
-template <class Take>
-void for_each_socket(std::uint16_t port, std::uint32_t states, Take take) {
+template <class Visit>
+void for_each_socket(std::uint16_t port, std::uint32_t states, Visit visit) {
   const int netlink = ::socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
   if (netlink < 0) return;
   constexpr timeval timeout{0, 100'000};  // only a safeguard: the kernel responds at once
@@ -42,7 +42,7 @@ void for_each_socket(std::uint16_t port, std::uint32_t states, Take take) {
       for (std::size_t at = 0; more && at + sizeof(nlmsghdr) <= static_cast<std::size_t>(size);) {
         const auto* head = reinterpret_cast<const nlmsghdr*>(response.data() + at);
         more = head->nlmsg_type == SOCK_DIAG_BY_FAMILY;  // any other type ends the list
-        if (more) take(*reinterpret_cast<const inet_diag_msg*>(response.data() + at + sizeof(nlmsghdr)));
+        if (more) visit(*reinterpret_cast<const inet_diag_msg*>(response.data() + at + sizeof(nlmsghdr)));
         at += NLMSG_ALIGN(head->nlmsg_len);
       }
     }
@@ -53,13 +53,13 @@ void for_each_socket(std::uint16_t port, std::uint32_t states, Take take) {
 }  // namespace
 
 bool all_connections_stalled(std::uint16_t port) {
-  int open = 0, taken = 0;
+  int open = 0, fully_read = 0;
   for_each_socket(port, 1U << TCP_ESTABLISHED, [&](const inet_diag_msg& connection) {
     ++open;
     const bool accepted = connection.idiag_inode != 0;  // a socket has no inode until it is accepted
-    if (accepted && connection.idiag_rqueue == 0) ++taken;
+    if (accepted && connection.idiag_rqueue == 0) ++fully_read;
   });
-  return open > 0 && taken == 0;
+  return open > 0 && fully_read == 0;
 }
 
 std::uint64_t oldest_listener(std::uint16_t port) {

@@ -15,12 +15,12 @@ class Owned {
  public:
   T& add(std::unique_ptr<T> object) {
     T& added = *object;
-    places_.emplace(&added, objects_.insert(objects_.end(), std::move(object)));
+    positions_.emplace(&added, objects_.insert(objects_.end(), std::move(object)));
     return added;
   }
   // Removes the object and returns ownership of it, or returns null if it is not in the container.
   [[nodiscard]] std::unique_ptr<T> take(const T& object) {
-    const auto place = places_.extract(&object);
+    const auto place = positions_.extract(&object);
     if (!place) return nullptr;
     auto taken = std::move(*place.mapped());
     objects_.erase(place.mapped());
@@ -40,7 +40,7 @@ class Owned {
 
  private:
   using List = std::list<std::unique_ptr<T>>;
-  std::unordered_map<const T*, typename List::iterator> places_;
+  std::unordered_map<const T*, typename List::iterator> positions_;
   List objects_;
 };
 

@@ -81,11 +81,12 @@ int open_diag() {
   return ::socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
 }
 
-// Writes the address that `name_of` returns into a request. Returns false unless it is an IP address.
-bool put_end(int fd, decltype(::getsockname)* name_of, inet_diag_req_v2& request, __be16& port, void* host) {
+// Writes the address that `get_address` returns into a request. Returns false unless it is an IP address.
+bool put_endpoint(int fd, decltype(::getsockname)* get_address, inet_diag_req_v2& request, __be16& port,
+                  void* host) {
   sockaddr_in6 address{};
   socklen_t size = sizeof address;
-  if (name_of(fd, reinterpret_cast<sockaddr*>(&address), &size) != 0) return false;
+  if (get_address(fd, reinterpret_cast<sockaddr*>(&address), &size) != 0) return false;
   request.sdiag_family = static_cast<std::uint8_t>(address.sin6_family);
   port = address.sin6_port;  // at the same offset in sockaddr_in
   const char* const bytes = reinterpret_cast<const char*>(&address);
@@ -101,8 +102,8 @@ std::optional<inet_diag_req_v2> request_for_peer(int fd) {
   inet_diag_req_v2 request{};
   request.sdiag_protocol = IPPROTO_TCP;
   request.id.idiag_cookie[0] = request.id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
-  if (!put_end(fd, ::getpeername, request, request.id.idiag_sport, request.id.idiag_src) ||
-      !put_end(fd, ::getsockname, request, request.id.idiag_dport, request.id.idiag_dst))
+  if (!put_endpoint(fd, ::getpeername, request, request.id.idiag_sport, request.id.idiag_src) ||
+      !put_endpoint(fd, ::getsockname, request, request.id.idiag_dport, request.id.idiag_dst))
     return std::nullopt;
   return request;
 }
@@ -148,6 +149,7 @@ bool subscribe_to_port(int fd, std::uint16_t port) {
 struct PeerSockets::Subscription : std::enable_shared_from_this<Subscription> {
   Subscription(boost::asio::io_context& io, std::uint16_t of_port) : socket(io), port(of_port) {}
 
+  // Subscribes to the reports for `port`. Returns false if the kernel refuses.
   [[nodiscard]] bool open() {
     const int fd = open_diag();
     if (fd < 0) return false;
@@ -171,12 +173,12 @@ struct PeerSockets::Subscription : std::enable_shared_from_this<Subscription> {
     for (int i = 0; i < reports_at_once; ++i) {
       const auto message = receive_diag(socket.native_handle(), buffer);
       if (!message && errno != ENOBUFS) break;
-      if (message) report(*message);
+      if (message) handle_report(*message);
     }
     wait();
   }
 
-  void report(std::string_view message) {
+  void handle_report(std::string_view message) {
     const auto closed = socket_of(message);
     const auto received = bytes_received_of(message);
     if (!closed || !received) return;

@@ -46,7 +46,7 @@ class Poller final : public boost::asio::execution_context::service {
   void use(std::unique_ptr<Uring>);
   [[nodiscard]] Uring* uring() const { return uring_.get(); }
   // A macro in asio_src.cpp makes Asio call this function instead of epoll_wait(2).
-  static int wait_for_asio(int epoll, epoll_event* events, int room, int timeout_ms);
+  static int wait_for_asio(int epoll, epoll_event* events, int capacity, int timeout_ms);
 
   // Sets the callback that runs at the end of each round, before the loop waits again. A round serves all
   // streams that were ready at the same time. The callback replaces any previous one.
@@ -61,6 +61,7 @@ class Poller final : public boost::asio::execution_context::service {
   friend class WatchedSocket;
 
   void shutdown() override;
+  // Asks Asio to report when epoll_ has events.
   void arm();
   int poll_round();  // returns the number of events
   void post_round(bool with_epoll);
@@ -69,14 +70,14 @@ class Poller final : public boost::asio::execution_context::service {
   using Executor = boost::asio::io_context::executor_type;
   using Descriptor = boost::asio::posix::basic_stream_descriptor<Executor>;
   int epoll_;
-  Descriptor in_asio_;  // lets Asio watch epoll_, unless a Uring watches it
+  Descriptor asio_descriptor_;  // lets Asio watch epoll_, unless a Uring watches it
   std::optional<boost::asio::executor_work_guard<Executor>> work_;  // set while any socket is watched
-  std::size_t watched_ = 0;
+  std::size_t watched_count_ = 0;
   std::unique_ptr<Uring> uring_;
   bool armed_ = false, round_posted_ = false;
   bool dispatching_ = false;
   // Keeps sockets that were closed during a round alive until that round's events have been dispatched.
-  std::vector<std::shared_ptr<void>> removed_;
+  std::vector<std::shared_ptr<void>> closed_in_round_;
   std::function<void()> after_round_;
   Pipe pipe_;
   std::vector<char> spare_buffer_;
@@ -99,8 +100,9 @@ class WatchedSocket : private Uring::Inbox {
   [[nodiscard]] boost::system::error_code watch();
   [[nodiscard]] int descriptor() const { return socket_; }  // -1 after close() and release()
 
-  // Like non-blocking recv(2). If this returns fewer than `room` bytes, on_ready() reports the next input.
-  ssize_t receive(char* to, std::size_t room);
+  // Like non-blocking recv(2). If this returns fewer than `capacity` bytes, on_ready() reports the next
+  // input.
+  ssize_t receive(char* to, std::size_t capacity);
   [[nodiscard]] bool may_splice() const;  // true if no buffered input or error comes first
   void await_writable();                  // requests EPOLLOUT; call it when a send would block
   void stay_on_epoll();                   // permanently stops using io_uring; loses no bytes
@@ -122,16 +124,17 @@ class WatchedSocket : private Uring::Inbox {
   friend class Poller;
   void on_polled(std::uint32_t events);
   void on_received();
+  // Counts consecutive short reads, and switches back to io_uring after enough of them.
   void count_read(bool is_short);
-  int control(int operation, std::uint32_t events);  // calls epoll_ctl(2) for this socket
+  int epoll_control(int operation, std::uint32_t events);  // calls epoll_ctl(2) for this socket
   [[nodiscard]] std::uint32_t wanted_events() const;
   void update_events();
   void unwatch(std::shared_ptr<void> owner);
 
   int socket_;
-  std::uint32_t events_ = 0;  // the mask registered with epoll; 0: not watched
-  int short_reads_ = 0;       // consecutive short reads by recv(2); enough of them resume io_uring
-  bool was_full_ = false;     // a send has blocked at least once, so EPOLLOUT is watched
+  std::uint32_t events_ = 0;       // the mask registered with epoll; 0: not watched
+  int short_reads_ = 0;            // consecutive short reads by recv(2); enough of them resume io_uring
+  bool has_send_blocked_ = false;  // a send has blocked at least once, so EPOLLOUT is watched
   bool stays_on_epoll_ = false;
 };
 

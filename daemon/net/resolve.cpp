@@ -73,14 +73,14 @@ void write_addresses(const std::vector<NameLookup>& targets, int fd) {
     if (v4_codes[i] == 0 || v6_code == 0) continue;
     const auto no_such_name = [](int code) { return code == EAI_NONAME || code == EAI_NODATA; };
     const bool unknown = no_such_name(v4_codes[i]) && no_such_name(v6_code);
-    const int telling = no_such_name(v4_codes[i]) ? v6_code : v4_codes[i];
+    const int error_to_report = no_such_name(v4_codes[i]) ? v6_code : v4_codes[i];
     write_lines(fd, (unknown ? "-" : "!") + ("cannot look up " + targets[i].name) + ": " +
-                        ::gai_strerror(telling) + "\n");
+                        ::gai_strerror(error_to_report) + "\n");
   }
 }
 
 // Looks up the SRV records of `name`, and writes the addresses of their targets to `fd`.
-void write_targets(const std::string& name, int fd) {
+void write_srv_addresses(const std::string& name, int fd) {
   struct __res_state state{};
   if (::res_ninit(&state) != 0) return write_lines(fd, "!the resolver cannot be set up\n");
   const std::unique_ptr<struct __res_state, decltype(&::res_nclose)> guard(&state, &::res_nclose);
@@ -111,7 +111,7 @@ void write_targets(const std::string& name, int fd) {
 // Runs in the helper thread. Writes the results to `fd` and closes it.
 void look_up_name(const NameLookup& lookup, int fd) {
   if (lookup.srv)
-    write_targets(lookup.name, fd);
+    write_srv_addresses(lookup.name, fd);
   else
     write_addresses({lookup}, fd);
   ::close(fd);
@@ -120,9 +120,9 @@ void look_up_name(const NameLookup& lookup, int fd) {
 // --- seeds
 
 // A parsed seed: either its addresses, if they need no DNS lookup, or the name to look up.
-using Plan = std::variant<LookupResult, NameLookup>;
+using SeedPlan = std::variant<LookupResult, NameLookup>;
 
-Plan plan_host(std::string_view text) {
+SeedPlan plan_host(std::string_view text) {
   const auto address = parse_address(text, default_peer_port);
   if (!address) return LookupResult{{}, address.error()};
   if (address->is_unix()) return LookupResult{{}, "a seed is a peer's TCP address"};
@@ -148,7 +148,7 @@ LookupResult read_seed_file(const std::string& path) {
   return answer;
 }
 
-Plan plan_seed(const std::string& seed) {
+SeedPlan plan_seed(const std::string& seed) {
   if (seed.starts_with("dns://")) return plan_host(std::string_view(seed).substr(6));
   if (seed.starts_with("file:")) return read_seed_file(seed.substr(5));
   if (!seed.starts_with("srv://")) return plan_host(seed);
@@ -206,8 +206,8 @@ std::vector<std::string> seeds_in_file(std::string_view text) {
 // The state of one resolve() call. The call finishes when all lookups have ended or the time limit expires.
 // Once every lookup has produced its first result, it waits at most limits::late_address_time for more.
 struct SeedResolver::Round : std::enable_shared_from_this<Round> {
-  Round(boost::asio::io_context& context, std::string ourselves, Done callback)
-      : io(context), timer(context), own(std::move(ourselves)), done(std::move(callback)) {}
+  Round(boost::asio::io_context& context, std::string self_address, Done callback)
+      : io(context), timer(context), own_address(std::move(self_address)), done(std::move(callback)) {}
 
   struct SeedLookup {
     std::string seed;
@@ -220,17 +220,17 @@ struct SeedResolver::Round : std::enable_shared_from_this<Round> {
 
   void start(const std::vector<std::string>& seeds, Duration time_limit) {
     for (const auto& seed : seeds) {
-      SeedLookup& slot =
-          slots.emplace_back(SeedLookup{seed, boost::asio::local::stream_protocol::socket(io)});
-      Plan plan = plan_seed(seed);
+      SeedLookup& seed_lookup =
+          seed_lookups.emplace_back(SeedLookup{seed, boost::asio::local::stream_protocol::socket(io)});
+      SeedPlan plan = plan_seed(seed);
       if (const auto* lookup = std::get_if<NameLookup>(&plan))
-        look_up(*lookup, slot);
+        look_up(*lookup, seed_lookup);
       else
-        slot.answer = std::get<LookupResult>(std::move(plan));
+        seed_lookup.answer = std::get<LookupResult>(std::move(plan));
     }
     deadline = Clock::now() + time_limit;
     finish_at(deadline);
-    if (waiting == 0) boost::asio::post(io, [self = shared_from_this()] { self->finish(); });
+    if (pending_lookups == 0) boost::asio::post(io, [self = shared_from_this()] { self->finish(); });
   }
 
   void finish_at(Instant when) {
@@ -240,15 +240,16 @@ struct SeedResolver::Round : std::enable_shared_from_this<Round> {
     });
   }
 
-  void look_up(const NameLookup& lookup, SeedLookup& slot) {
+  void look_up(const NameLookup& lookup, SeedLookup& seed_lookup) {
     int ends[2];
-    if (waiting >= limits::seed_look_ups || ::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {
-      slot.answer.error = "too many names are being looked up";
+    if (pending_lookups >= limits::seed_look_ups ||
+        ::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {
+      seed_lookup.answer.error = "too many names are being looked up";
       return;
     }
-    slot.from_helper.assign(boost::asio::local::stream_protocol(), ends[0]);
-    ++waiting;
-    read(slot);
+    seed_lookup.from_helper.assign(boost::asio::local::stream_protocol(), ends[0]);
+    ++pending_lookups;
+    read(seed_lookup);
     try {
       std::thread(look_up_name, lookup, ends[1]).detach();
     } catch (const std::system_error&) {  // no thread could start; closing ends the lookup with no result
@@ -256,23 +257,23 @@ struct SeedResolver::Round : std::enable_shared_from_this<Round> {
     }
   }
 
-  void read(SeedLookup& slot) {
-    slot.from_helper.async_read_some(
-        boost::asio::buffer(slot.piece),
-        [self = shared_from_this(), &slot](boost::system::error_code end, std::size_t size) {
-          if (self->done) self->on_read(slot, end.failed(), {slot.piece.data(), size});
+  void read(SeedLookup& seed_lookup) {
+    seed_lookup.from_helper.async_read_some(
+        boost::asio::buffer(seed_lookup.piece),
+        [self = shared_from_this(), &seed_lookup](boost::system::error_code end, std::size_t size) {
+          if (self->done) self->on_read(seed_lookup, end.failed(), {seed_lookup.piece.data(), size});
         });
   }
 
-  void on_read(SeedLookup& slot, bool ended, std::string_view piece) {
-    slot.text += piece;
-    slot.ended = ended;
-    if (ended && --waiting == 0) return finish();
-    if (!ended) read(slot);
-    const bool found = std::ranges::all_of(slots, [](const SeedLookup& each) {
+  void on_read(SeedLookup& seed_lookup, bool ended, std::string_view piece) {
+    seed_lookup.text += piece;
+    seed_lookup.ended = ended;
+    if (ended && --pending_lookups == 0) return finish();
+    if (!ended) read(seed_lookup);
+    const bool found = std::ranges::all_of(seed_lookups, [](const SeedLookup& each) {
       return !each.from_helper.is_open() || each.ended || each.text.ends_with('\n');
     });
-    if (found && !std::exchange(hurried, true))
+    if (found && !std::exchange(is_wait_shortened, true))
       finish_at(std::min<Instant>(deadline, Clock::now() + limits::late_address_time));
   }
 
@@ -280,13 +281,14 @@ struct SeedResolver::Round : std::enable_shared_from_this<Round> {
     const auto callback = std::exchange(done, nullptr);
     if (!callback) return;
     Resolved resolved;
-    for (auto& slot : slots) {
-      if (slot.from_helper.is_open()) collect(slot);
-      keep_own_ip_family(slot.answer.addresses);
-      for (auto& address : slot.answer.addresses)
+    for (auto& seed_lookup : seed_lookups) {
+      if (seed_lookup.from_helper.is_open()) parse_helper_output(seed_lookup);
+      keep_own_ip_family(seed_lookup.answer.addresses);
+      for (auto& address : seed_lookup.answer.addresses)
         if (std::ranges::count(resolved.addresses, address) == 0) resolved.addresses.push_back(address);
-      if (!slot.answer.error.empty())
-        resolved.failures.push_back({slot.seed, slot.answer.error, slot.answer.no_such_name});
+      if (!seed_lookup.answer.error.empty())
+        resolved.failures.push_back(
+            {seed_lookup.seed, seed_lookup.answer.error, seed_lookup.answer.no_such_name});
     }
     stop();
     callback(std::move(resolved));
@@ -295,34 +297,35 @@ struct SeedResolver::Round : std::enable_shared_from_this<Round> {
   // If `addresses` includes this node's own address, drops the addresses of the other IP family, because all
   // members use the same family.
   void keep_own_ip_family(std::vector<std::string>& addresses) const {
-    if (std::ranges::count(addresses, own) == 0) return;
+    if (std::ranges::count(addresses, own_address) == 0) return;
     std::erase_if(addresses, [this](const std::string& address) {
-      return address.starts_with('[') != own.starts_with('[');
+      return address.starts_with('[') != own_address.starts_with('[');
     });
   }
 
-  static void collect(SeedLookup& slot) {
-    slot.answer = parse_lookup_result(slot.text);
-    if (slot.answer.addresses.empty() && slot.answer.error.empty())
-      slot.answer.error = slot.ended ? "the name has no address" : "the name server did not respond in time";
+  static void parse_helper_output(SeedLookup& seed_lookup) {
+    seed_lookup.answer = parse_lookup_result(seed_lookup.text);
+    if (seed_lookup.answer.addresses.empty() && seed_lookup.answer.error.empty())
+      seed_lookup.answer.error =
+          seed_lookup.ended ? "the name has no address" : "the name server did not respond in time";
   }
 
   void stop() {
     done = nullptr;
     timer.cancel();
     boost::system::error_code ignored;
-    for (auto& slot : slots) slot.from_helper.close(ignored);
+    for (auto& seed_lookup : seed_lookups) seed_lookup.from_helper.close(ignored);
   }
 
   boost::asio::io_context& io;
   boost::asio::steady_timer timer;
-  const std::string own;
+  const std::string own_address;
   Done done;
-  std::list<SeedLookup> slots;  // a list, because pending reads hold references to the slots
-  std::size_t waiting = 0;
+  std::list<SeedLookup> seed_lookups;  // a list, because pending reads hold references to the slots
+  std::size_t pending_lookups = 0;
   Instant deadline{};
   // Whether the wait has been cut to limits::late_address_time.
-  bool hurried = false;
+  bool is_wait_shortened = false;
 };
 
 SeedResolver::~SeedResolver() {
@@ -331,7 +334,7 @@ SeedResolver::~SeedResolver() {
 
 void SeedResolver::resolve(const std::vector<std::string>& seeds, Done done) {
   if (round_) round_->stop();
-  round_ = std::make_shared<Round>(io_, own_, std::move(done));
+  round_ = std::make_shared<Round>(io_, own_address_, std::move(done));
   round_->start(seeds, time_limit_);
 }
 

@@ -49,7 +49,7 @@ class SeedResolver {
   // `own`: the ip:port that this node advertises, if any. If a seed resolves to `own`, only its addresses of
   // the same IP family (IPv4 or IPv6) are returned, because all members use one family.
   SeedResolver(boost::asio::io_context& io, Duration time_limit, std::string own = {})
-      : io_(io), time_limit_(time_limit), own_(std::move(own)) {}
+      : io_(io), time_limit_(time_limit), own_address_(std::move(own)) {}
   ~SeedResolver();  // cancels a resolve() in progress without calling its `done`
   SeedResolver(const SeedResolver&) = delete;
   SeedResolver& operator=(const SeedResolver&) = delete;
@@ -61,7 +61,7 @@ class SeedResolver {
   struct Round;
   boost::asio::io_context& io_;
   Duration time_limit_;
-  std::string own_;
+  std::string own_address_;
   std::shared_ptr<Round> round_;
 };
 

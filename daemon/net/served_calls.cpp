@@ -40,25 +40,25 @@ void ServedCalls::take(const tchannel::FrameView& frame) {
   if (const auto* broken = std::get_if<Assembler::Broken>(&result)) {
     const std::string what = "malformed call: " + text_of(broken->error);
     if (broken->fatal) return owner_.fail_protocol(id, what);
-    open_.erase(id);
+    open_calls_.erase(id);
     owner_.on_misbehaved(what);
     return owner_.write_answer(id, {}, Error{ErrorCode::bad_request, {}, what});
   }
   if (frame.type == tchannel::FrameType::call_req)
-    open_.try_emplace(id, timers_, [this, id] { on_late(id); }, next_serial_++);
+    open_calls_.try_emplace(id, timers_, [this, id] { on_call_timeout(id); }, next_serial_++);
   if (auto* whole = std::get_if<std::pair<std::uint32_t, tchannel::CallRequest>>(&result))
-    begin(id, std::move(whole->second));
+    dispatch_call(id, std::move(whole->second));
   else if (frame.type == tchannel::FrameType::call_req)
-    open_.at(id).timer.after(limits_.fragment_time);
+    open_calls_.at(id).timer.after(limits_.fragment_time);
 }
 
-void ServedCalls::begin(std::uint32_t id, tchannel::CallRequest request) {
+void ServedCalls::dispatch_call(std::uint32_t id, tchannel::CallRequest request) {
   if (request.ttl_ms == 0) return owner_.fail_protocol(id, "the ttl of a call must not be 0");
-  Open& call = open_.at(id);
+  OpenCall& call = open_calls_.at(id);
   const std::uint64_t serial = call.serial;
   call.whole = true;
   call.style = ResponseStyle(request);
-  if (open_.size() > limits_.in_flight)
+  if (open_calls_.size() > limits_.in_flight)
     return answer(id, serial, Error{ErrorCode::busy, {}, "too many open calls"});
   const Instant deadline = Clock::now() + Millis(request.ttl_ms);
   call.timer.at(deadline);
@@ -71,22 +71,22 @@ void ServedCalls::begin(std::uint32_t id, tchannel::CallRequest request) {
 }
 
 void ServedCalls::answer(std::uint32_t id, std::uint64_t serial, CallOutcome outcome) {
-  const auto found = open_.find(id);
-  if (found == open_.end() || found->second.serial != serial) return;
-  const auto call = open_.extract(found);
+  const auto found = open_calls_.find(id);
+  if (found == open_calls_.end() || found->second.serial != serial) return;
+  const auto call = open_calls_.extract(found);
   owner_.write_answer(id, call.mapped().style, std::move(outcome));
 }
 
 void ServedCalls::cancel(std::uint32_t id) {
-  const auto found = open_.find(id);
-  if (found == open_.end()) return;
+  const auto found = open_calls_.find(id);
+  if (found == open_calls_.end()) return;
   assembler_.forget(id, true);
   answer(id, found->second.serial, Error{ErrorCode::cancelled, {}, "cancelled by the caller"});
 }
 
-void ServedCalls::on_late(std::uint32_t id) {
-  const std::uint64_t serial = open_.at(id).serial;
-  if (open_.at(id).whole)
+void ServedCalls::on_call_timeout(std::uint32_t id) {
+  const std::uint64_t serial = open_calls_.at(id).serial;
+  if (open_calls_.at(id).whole)
     return answer(id, serial, Error{ErrorCode::timeout, {}, "the handler took longer than the ttl"});
   assembler_.forget(id, true);  // an incomplete call must not hold memory forever
   owner_.on_misbehaved("the rest of a call did not arrive");

@@ -57,29 +57,30 @@ class ServedCalls {
   // Handles a request frame. If the frame starts a new call, its id must not be in use (see contains()).
   void take(const tchannel::FrameView&);
   void cancel(std::uint32_t id);
-  void drop_all() { open_.clear(); }  // forgets all open calls; they get no response
-  [[nodiscard]] bool contains(std::uint32_t id) const { return open_.contains(id); }
-  [[nodiscard]] std::size_t size() const { return open_.size(); }
+  void drop_all() { open_calls_.clear(); }  // forgets all open calls; they get no response
+  [[nodiscard]] bool contains(std::uint32_t id) const { return open_calls_.contains(id); }
+  [[nodiscard]] std::size_t size() const { return open_calls_.size(); }
 
  private:
-  struct Open {
-    Open(Timers& timers, std::function<void()> late, std::uint64_t number)
-        : serial(number), timer(timers, std::move(late)) {}
+  struct OpenCall {
+    OpenCall(Timers& timers, std::function<void()> on_timeout, std::uint64_t number)
+        : serial(number), timer(timers, std::move(on_timeout)) {}
     std::uint64_t serial;  // distinguishes this call from a later one that reuses its id
     Timer timer;           // timeout for the call's last frame, then for its response
+    // All frames of the request have arrived.
     bool whole = false;
     ResponseStyle style{};
   };
-  void begin(std::uint32_t id, tchannel::CallRequest);
+  void dispatch_call(std::uint32_t id, tchannel::CallRequest);
   void answer(std::uint32_t id, std::uint64_t serial, CallOutcome);
-  void on_late(std::uint32_t id);
+  void on_call_timeout(std::uint32_t id);
 
   boost::asio::io_context& io_;
   Timers& timers_;
   Owner& owner_;
   const CallLimits limits_;
   tchannel::Assembler assembler_;
-  std::map<std::uint32_t, Open> open_;
+  std::map<std::uint32_t, OpenCall> open_calls_;
   std::uint64_t next_serial_ = 1;
   std::shared_ptr<ServedCalls*> self_ = std::make_shared<ServedCalls*>(this);  // responders may outlive *this
 };

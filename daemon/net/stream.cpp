@@ -22,23 +22,24 @@
 namespace ringside::net {
 namespace {
 
-constexpr int reads_at_once = 4;                // maximum reads before yielding to other streams
-constexpr std::size_t bulk_buffer = 64 * 1024;  // the largest single read of a long body
-constexpr std::size_t first_buffer = 2 * 1024;  // initial input buffer; most requests fit; grows on demand
-constexpr std::size_t least_piped = 32 * 1024;  // smallest splice; fewer bytes are faster to copy
-constexpr int reads_between_pipes = 4;          // small reads after a splice, so the next body can be spliced
+constexpr int reads_at_once = 4;                      // maximum reads before yielding to other streams
+constexpr std::size_t bulk_buffer_bytes = 64 * 1024;  // the largest single read of a long body
+constexpr std::size_t initial_buffer_bytes =
+    2 * 1024;  // initial input buffer; most requests fit; grows on demand
+constexpr std::size_t min_splice_bytes = 32 * 1024;  // smallest splice; fewer bytes are faster to copy
+constexpr int capped_reads_after_splice = 4;  // small reads after a splice, so the next body can be spliced
 constexpr std::size_t record_bytes = 16 * 1024 + 256 + 5;  // the largest TLS record (RFC 8446 5.2)
 
 struct Input {
   std::vector<char> buffer{};
   std::size_t begin = 0, end = 0;  // the unread bytes are buffer[begin, end)
   std::size_t buffer_max;
-  bool wanted = false, eof = false, eof_reported = false;
-  bool filled = false;    // the last read filled all the free space in the buffer
-  int narrow_reads = 0;   // remaining reads that are capped at first_buffer bytes
-  bool readable = false;  // the kernel may have unread bytes
-  bool ending = false;    // epoll has reported EOF or an error, but unread bytes may precede it
-  bool reset = false;     // the peer accepts no more output
+  bool wants_input = false, eof = false, eof_reported = false;
+  bool last_read_was_full = false;  // the last read filled all the free space in the buffer
+  int capped_reads_left = 0;        // remaining reads that are capped at initial_buffer_bytes bytes
+  bool readable = false;            // the kernel may have unread bytes
+  bool has_pending_eof = false;     // epoll has reported EOF or an error, but unread bytes may precede it
+  bool reset = false;               // the peer accepts no more output
   bool reset_reported = false;
   bool pumping = false, pump_posted = false, report_posted = false;
 };
@@ -49,8 +50,8 @@ constexpr std::size_t kept_tls_bytes = 32 * 1024;
 
 struct Output {
   std::string output;
-  std::string sealed;         // with TLS: the encrypted output
-  std::size_t written = 0;    // bytes already sent from `sealed` (with TLS) or `output`
+  std::string encrypted;      // with TLS: the encrypted output
+  std::size_t written = 0;    // bytes already sent from `encrypted` (with TLS) or `output`
   bool output_ended = false;  // this side has sent FIN
   bool waiting_to_write = false, was_blocked = false, end_when_written = false;
   bool write_failed = false;
@@ -74,7 +75,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
   void on_ready(std::uint32_t ready) override {
     if (!events) return;
     if ((ready & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) readable = true;
-    if ((ready & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) ending = true;
+    if ((ready & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) has_pending_eof = true;
     if (waiting_to_write && (ready & (EPOLLOUT | EPOLLHUP | EPOLLERR)) != 0) {
       waiting_to_write = false;
       flush();
@@ -95,38 +96,38 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
         pump_later();
         break;
       }
-      const std::size_t passed_on = pipeable();
-      if (passed_on == 0) make_room();
+      const std::size_t splice_bytes = bytes_to_splice();
+      if (splice_bytes == 0) make_room();
       std::size_t room = buffer.size() - end;
-      if (narrow_reads > 0) room = std::min(room, first_buffer);
-      const auto count = passed_on > 0 ? poller.pipe().fill(descriptor(), passed_on)
-                         : tls         ? receive_secured(buffer.data() + end, room)
-                                       : receive(buffer.data() + end, room);
+      if (capped_reads_left > 0) room = std::min(room, initial_buffer_bytes);
+      const auto count = splice_bytes > 0 ? poller.pipe().fill(descriptor(), splice_bytes)
+                         : tls            ? receive_secured(buffer.data() + end, room)
+                                          : receive(buffer.data() + end, room);
       if (count < 0) {
         if (errno == EINTR) continue;
         readable = false;
         if (errno != EAGAIN && errno != EWOULDBLOCK) fail({errno, boost::system::system_category()});
         break;
       }
-      if (passed_on > 0 && count > 0) {
-        filled = static_cast<std::size_t>(count) >= least_piped;
-        if (filled) narrow_reads = reads_between_pipes;
+      if (splice_bytes > 0 && count > 0) {
+        last_read_was_full = static_cast<std::size_t>(count) >= min_splice_bytes;
+        if (last_read_was_full) capped_reads_left = capped_reads_after_splice;
         events->on_piped(poller.pipe());
         assert(poller.pipe().size() == 0);
         continue;
       }
       end += static_cast<std::size_t>(count);
-      if (narrow_reads > 0) --narrow_reads;
+      if (capped_reads_left > 0) --capped_reads_left;
       eof = count == 0;
-      filled = static_cast<std::size_t>(count) == room;
+      last_read_was_full = static_cast<std::size_t>(count) == room;
       // A short read means that the socket is drained, so reading waits for the next event. The exceptions
       // are a pending EOF, which raises no further event, and TLS, where a read can be short although input
       // remains.
-      if (eof || (static_cast<std::size_t>(count) < room && !ending && !tls)) readable = false;
-      report();
+      if (eof || (static_cast<std::size_t>(count) < room && !has_pending_eof && !tls)) readable = false;
+      report_input();
     }
     pumping = false;
-    if (unread() == 0 && buffer.size() == first_buffer) give_buffer_back();
+    if (unread() == 0 && buffer.size() == initial_buffer_bytes) give_buffer_back();
     if (reset && events && !broken && !may_read()) report_reset();
   }
 
@@ -137,14 +138,16 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
   }
 
   [[nodiscard]] bool may_read() const {
-    return readable && wanted && !eof && !broken && events != nullptr && unread() < buffer_max;
+    return readable && wants_input && !eof && !broken && events != nullptr && unread() < buffer_max;
   }
 
   // Returns how many of the next input bytes may be spliced into the pipe instead of being buffered. 0: none.
-  [[nodiscard]] std::size_t pipeable() const {
-    if ((!filled && narrow_reads == 0) || tls || unread() > 0 || !may_splice()) return 0;
+  [[nodiscard]] std::size_t bytes_to_splice() const {
+    if ((!last_read_was_full && capped_reads_left == 0) || tls || unread() > 0 || !may_splice()) return 0;
     const std::size_t most = events->spliceable_bytes();
-    return most >= (narrow_reads > 0 ? first_buffer : least_piped) && poller.pipe().open() ? most : 0;
+    return most >= (capped_reads_left > 0 ? initial_buffer_bytes : min_splice_bytes) && poller.pipe().open()
+               ? most
+               : 0;
   }
 
   // Like recv(), but decrypts. EINTR means "retry if may_read()": a callback may have closed the stream.
@@ -155,12 +158,12 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     if (tls->state() == Session::failed) return fail_secured(tls->error());
     std::array<char, record_bytes> ciphertext;
     const auto count = receive(ciphertext.data(), ciphertext.size());
-    const bool shaking = tls->state() == Session::handshake;
-    if (count == 0 && shaking) return fail_secured(security::TlsErrc::closed);
+    const bool in_handshake = tls->state() == Session::handshake;
+    if (count == 0 && in_handshake) return fail_secured(security::TlsErrc::closed);
     if (count <= 0) return count;
     tls->receive({ciphertext.data(), static_cast<std::size_t>(count)});
-    if (shaking) secure();
-    return interrupted();
+    if (in_handshake) secure();
+    return fail_with_eintr();
   }
 
   // Sends this side's next handshake message. Once the handshake is complete, also sends the queued output.
@@ -169,7 +172,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     if (events != nullptr && tls->state() == security::TlsSession::State::open) events->on_secured();
   }
 
-  static ssize_t interrupted() {
+  static ssize_t fail_with_eintr() {
     errno = EINTR;
     return -1;
   }
@@ -178,16 +181,16 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
   ssize_t fail_secured(boost::system::error_code why) {
     flush();
     fail(why);
-    return interrupted();
+    return fail_with_eintr();
   }
 
-  // Encrypts the pending output into `sealed`.
-  void seal() {
+  // Encrypts the pending output into `encrypted`.
+  void encrypt_output() {
     const bool open = tls->state() == security::TlsSession::State::open ||
                       tls->state() == security::TlsSession::State::ended;
     if (open) {
       for (std::size_t at = 0; at < output.size(); at += kept_tls_bytes) {
-        if (at > 0) tls->take_output(sealed);
+        if (at > 0) tls->take_output(encrypted);
         tls->write(std::string_view(output).substr(at, kept_tls_bytes));
       }
       if (end_when_written) tls->end();
@@ -195,7 +198,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     } else if (!output.empty()) {
       was_blocked = true;
     }
-    tls->take_output(sealed);
+    tls->take_output(encrypted);
   }
 
   // Runs pump() from the event loop. Set `has_unreported` if there is buffered input that the owner has not
@@ -205,17 +208,20 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     if (std::exchange(pump_posted, true)) return;
     boost::asio::post(io, [self = shared_from_this()] {
       self->pump_posted = false;
-      if (std::exchange(self->report_posted, false) && self->wanted) self->report();
+      if (std::exchange(self->report_posted, false) && self->wants_input) self->report_input();
       self->pump();
     });
   }
 
   void make_room() {
     if (buffer.empty()) buffer.swap(poller.spare_buffer());
-    if (buffer.size() < first_buffer) buffer.resize(first_buffer);  // feed() may have left a smaller buffer
+    if (buffer.size() < initial_buffer_bytes)
+      buffer.resize(initial_buffer_bytes);  // feed() may have left a smaller buffer
     if (begin == end) begin = end = 0;
-    if (filled && end == 0 && buffer.size() < bulk_buffer)  // grows the buffer for a fast sender
-      buffer.resize(std::min({buffer.size() * 4, bulk_buffer, std::max(buffer_max, first_buffer)}));
+    if (last_read_was_full && end == 0 &&
+        buffer.size() < bulk_buffer_bytes)  // grows the buffer for a fast sender
+      buffer.resize(
+          std::min({buffer.size() * 4, bulk_buffer_bytes, std::max(buffer_max, initial_buffer_bytes)}));
     if (end < buffer.size()) return;
     if (begin > 0) {
       std::memmove(buffer.data(), buffer.data() + begin, unread());
@@ -223,7 +229,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
       begin = 0;
       if (end < buffer.size() / 2) return;
     }
-    buffer.resize(std::min(buffer.size() * 2, std::max(buffer_max, buffer.size() + first_buffer)));
+    buffer.resize(std::min(buffer.size() * 2, std::max(buffer_max, buffer.size() + initial_buffer_bytes)));
   }
 
   void give_buffer_back() {
@@ -233,9 +239,9 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
   }
 
   // Reports new input and EOF to the owner.
-  void report() {
+  void report_input() {
     if (unread() > 0 && events) events->on_bytes();
-    if (eof && !eof_reported && events && wanted) {
+    if (eof && !eof_reported && events && wants_input) {
       eof_reported = true;
       events->on_eof();
     }
@@ -244,10 +250,11 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
   void flush() {
     if (waiting_to_write || broken) return;
     if (write_failed) return output.clear();
-    if (tls) seal();
-    std::string& bytes = tls ? sealed : output;
-    const bool shaking = tls && !output.empty();  // seal() leaves `output` queued during the handshake
-    const bool had_waited = !shaking && std::exchange(was_blocked, false);
+    if (tls) encrypt_output();
+    std::string& bytes = tls ? encrypted : output;
+    const bool in_handshake =
+        tls && !output.empty();  // encrypt_output() leaves `output` queued during the handshake
+    const bool had_waited = !in_handshake && std::exchange(was_blocked, false);
     while (written < bytes.size()) {
       const auto count =
           ::send(descriptor(), bytes.data() + written, bytes.size() - written, MSG_NOSIGNAL | MSG_DONTWAIT);
@@ -260,10 +267,10 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     }
     written = 0;
     bytes.clear();
-    if (tls && !shaking)
-      for (std::string* buffer : {&output, &sealed})
+    if (tls && !in_handshake)
+      for (std::string* buffer : {&output, &encrypted})
         if (buffer->capacity() > 2 * kept_tls_bytes) std::string().swap(*buffer);
-    if (end_when_written && !shaking) {
+    if (end_when_written && !in_handshake) {
       output_ended = true;
       end_when_written = false;
       ::shutdown(descriptor(), SHUT_WR);
@@ -275,9 +282,9 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
   // before it closed. If EOF has already been read, no further event will come, so this function posts the
   // error to the stream's owner.
   void give_up_writing(boost::system::error_code why) {
-    write_failed = wanted = true;
+    write_failed = wants_input = true;
     output.clear();
-    sealed.clear();
+    encrypted.clear();
     written = 0;
     if (!eof) return pump_later();
     boost::asio::post(io, [self = shared_from_this(), why] { self->fail(why); });
@@ -296,25 +303,25 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
     message.msg_iovlen = parts.size();
     const auto count = ::sendmsg(descriptor(), &message, MSG_NOSIGNAL | MSG_DONTWAIT);
     const std::size_t taken = count > 0 ? static_cast<std::size_t>(count) : 0;  // flush() reports errors
-    const std::size_t waited = parts[0].iov_len;
-    if (taken < waited) {
+    const std::size_t queued_bytes = parts[0].iov_len;
+    if (taken < queued_bytes) {
       written += taken;
       output.append(data);
       return;
     }
     written = 0;
-    output.assign(data.substr(taken - waited));
+    output.assign(data.substr(taken - queued_bytes));
   }
 
   void send_through(Pipe& pipe, std::size_t bytes) {
     const std::size_t after = pipe.size() - bytes;
-    const bool free = may_send() && !tls;
-    if (free && written < output.size()) {
+    const bool can_send_directly = may_send() && !tls;
+    if (can_send_directly && written < output.size()) {
       const auto count = ::send(descriptor(), output.data() + written, output.size() - written,
                                 MSG_NOSIGNAL | MSG_DONTWAIT | MSG_MORE);
       if (count > 0) written += static_cast<std::size_t>(count);
     }
-    if (free && written == output.size()) {
+    if (can_send_directly && written == output.size()) {
       written = 0;
       output.clear();
       while (pipe.size() > after && pipe.drain(descriptor(), pipe.size() - after) > 0) {
@@ -338,7 +345,7 @@ struct Stream::State final : WatchedSocket, Input, Output, std::enable_shared_fr
   boost::asio::io_context& io;
   StreamEvents* events;         // null once the Stream is destroyed, so that late events are ignored
   security::TlsSessionPtr tls;  // null for a plain connection
-  bool local = false;           // a unix socket; it has no TCP ACKs, so expect_more() does nothing
+  bool is_unix_socket = false;  // a unix socket; it has no TCP ACKs, so expect_more() does nothing
   bool broken = false;
 };
 
@@ -360,7 +367,7 @@ Stream::Stream(boost::asio::io_context& io, Released from, StreamEvents& events,
 Stream::Stream(Stream&& from, StreamEvents& events, std::size_t buffer_max) : state_(std::move(from.state_)) {
   state_->events = &events;
   state_->buffer_max = buffer_max;
-  state_->wanted = false;
+  state_->wants_input = false;
 }
 
 Stream::~Stream() {
@@ -370,7 +377,7 @@ Stream::~Stream() {
 }
 
 void Stream::read() {
-  const bool was_reading = std::exchange(state_->wanted, true);
+  const bool was_reading = std::exchange(state_->wants_input, true);
   // Input that is already buffered raises no new event, so it has to be reported explicitly. This is deferred
   // to pump_later(), because the stream's owner doesn't expect a callback from inside read().
   const bool has_unreported =
@@ -379,7 +386,7 @@ void Stream::read() {
 }
 
 void Stream::pause() {
-  state_->wanted = false;
+  state_->wants_input = false;
 }
 
 std::string_view Stream::buffered() const {
@@ -393,7 +400,7 @@ void Stream::consume(std::size_t bytes) {
 }
 
 void Stream::shrink(std::size_t above) {
-  for (std::string* bytes : {&state_->output, &state_->sealed})
+  for (std::string* bytes : {&state_->output, &state_->encrypted})
     if (bytes->empty() && bytes->capacity() > above) std::string().swap(*bytes);
   if (state_->unread() > 0 || state_->buffer.size() <= above) return;
   state_->buffer = std::vector<char>();
@@ -405,14 +412,14 @@ bool Stream::has_buffer_above(std::size_t bytes) const {
 }
 
 std::size_t Stream::buffer_bytes() const {
-  return state_->buffer.capacity() + state_->output.capacity() + state_->sealed.capacity();
+  return state_->buffer.capacity() + state_->output.capacity() + state_->encrypted.capacity();
 }
 
 // TCP_QUICKACK is set each time, because the kernel resets it (tcp(7)). The option is not needed after a read
 // that filled the buffer: while more bytes are waiting, the kernel sends acknowledgements anyway.
 void Stream::expect_more() {
-  if (state_->filled || state_->local) return;
-  state_->local = !set_option(state_->descriptor(), IPPROTO_TCP, TCP_QUICKACK, 1);
+  if (state_->last_read_was_full || state_->is_unix_socket) return;
+  state_->is_unix_socket = !set_option(state_->descriptor(), IPPROTO_TCP, TCP_QUICKACK, 1);
 }
 
 void Stream::feed(std::string_view bytes) {
@@ -441,7 +448,7 @@ std::string& Stream::out() {
   return state_->output;
 }
 std::size_t Stream::backlog() const {
-  return state_->output.size() + state_->sealed.size() - state_->written;
+  return state_->output.size() + state_->encrypted.size() - state_->written;
 }
 void Stream::flush() {
   state_->flush();
@@ -514,8 +521,8 @@ Stream::Released Stream::release() {
 void SendBatch::add(Stream& stream) {
   Stream::State& state = *stream.state_;
   if (state.poller.uring() == nullptr || !state.may_send()) return;
-  if (state.tls) state.seal();
-  const auto bytes = std::string_view(state.tls ? state.sealed : state.output).substr(state.written);
+  if (state.tls) state.encrypt_output();
+  const auto bytes = std::string_view(state.tls ? state.encrypted : state.output).substr(state.written);
   if (bytes.empty()) return;
   streams_.push_back(&state);
   sends_.push_back({state.descriptor(), bytes});

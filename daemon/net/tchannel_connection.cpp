@@ -17,8 +17,8 @@ TchannelConnection::TchannelConnection(boost::asio::io_context& io, Timers& time
       timers_(timers),
       events_(events),
       options_(options),
-      timer_(timers, [this] { on_time(); }),
-      stall_timer_(timers, [this] { on_stall(); }) {}
+      timer_(timers, [this] { on_timeout(); }),
+      stall_timer_(timers, [this] { check_for_stall(); }) {}
 
 // --- connecting and the handshake
 
@@ -40,21 +40,21 @@ void TchannelConnection::on_connected(Result<Socket> socket) {
   }
   events_.on_connected(socket->native_handle());
   stream_.emplace(std::move(*socket), *this, limits::link_buffer_bytes, std::move(tls_));
-  begin(Stage::awaiting_init_res);
+  begin_handshake(Stage::awaiting_init_res);
   send_init(FrameType::init_req, next_id_++);
 }
 
 void TchannelConnection::adopt(Stream::Released accepted) {
   stream_.emplace(io_, std::move(accepted), *this, limits::link_buffer_bytes);
-  begin(Stage::awaiting_init_req);
+  begin_handshake(Stage::awaiting_init_req);
 }
 
 void TchannelConnection::adopt(Stream&& accepted) {
   stream_.emplace(std::move(accepted), *this, limits::link_buffer_bytes);
-  begin(Stage::awaiting_init_req);
+  begin_handshake(Stage::awaiting_init_req);
 }
 
-void TchannelConnection::begin(Stage stage) {
+void TchannelConnection::begin_handshake(Stage stage) {
   stage_ = stage;
   timer_.after(options_.init_time);
   if (stage == Stage::awaiting_init_req)
@@ -93,18 +93,18 @@ void TchannelConnection::on_init(const FrameView& frame) {
 // --- input
 
 void TchannelConnection::on_bytes() {
-  const std::size_t fresh = stream_->buffered().size() - left_;
+  const std::size_t fresh = stream_->buffered().size() - unconsumed_bytes_;
   if (fresh > 0) events_.on_heard(fresh);
-  while (stage_ < Stage::leaving && take_frame()) {
+  while (stage_ < Stage::leaving && handle_next_frame()) {
   }
   if (stage_ == Stage::closed) return;
   if (stage_ == Stage::leaving) stream_->consume(stream_->buffered().size());
-  left_ = stream_->buffered().size();
-  if (left_ == 0) stream_->shrink(options_.idle_buffer_bytes);
+  unconsumed_bytes_ = stream_->buffered().size();
+  if (unconsumed_bytes_ == 0) stream_->shrink(options_.idle_buffer_bytes);
 }
 
 // Handles the next buffered frame. Returns false if no further frame can be handled now.
-bool TchannelConnection::take_frame() {
+bool TchannelConnection::handle_next_frame() {
   const std::string_view bytes = stream_->buffered();
   if (in_handshake() && init_too_large(bytes)) {
     fail_protocol(tchannel::no_message_id, std::string(init_too_large_text));
@@ -157,15 +157,15 @@ bool TchannelConnection::on_frame(const FrameView& frame) {
 void TchannelConnection::on_error_frame(const FrameView& frame) {
   const auto error = tchannel::parse_error(frame.payload);
   if (!error) return fail_protocol(frame.id, "malformed error frame: " + text_of(error.error()));
-  const std::string said =
+  const std::string reason =
       "the peer said " + std::string(tchannel::to_string(error->code)) + ": " + error->message;
   if (!is_open()) {
-    events_.on_misbehaved(said);
-    return close({Errc::turned_away, said});
+    events_.on_misbehaved(reason);
+    return close({Errc::turned_away, reason});
   }
-  if (error->code == ErrorCode::fatal) return close({Errc::connection_lost, said, true});
+  if (error->code == ErrorCode::fatal) return close({Errc::connection_lost, reason, true});
   if (frame.id != tchannel::no_message_id) return events_.on_error(frame, *error);
-  if (error->code != ErrorCode::declined) return close({Errc::connection_lost, said, true});
+  if (error->code != ErrorCode::declined) return close({Errc::connection_lost, reason, true});
   events_.on_peer_drains();
 }
 
@@ -180,8 +180,8 @@ void TchannelConnection::answer_ping(std::uint32_t id) {
   events_.wants_flush();
 }
 
-void TchannelConnection::pass_output() {
-  passed_ += out_.size();
+void TchannelConnection::move_output_to_stream() {
+  bytes_given_to_stream_ += out_.size();
   if (stream_->out().empty())
     std::swap(stream_->out(), out_);
   else
@@ -192,12 +192,12 @@ void TchannelConnection::pass_output() {
 void TchannelConnection::flush() {
   if (stage_ >= Stage::leaving) return out_.clear();
   if (stream_ && !out_.empty()) {
-    pass_output();
+    move_output_to_stream();
     stream_->flush();
   }
   if (backlog() == 0) return on_drained();
   if (!stream_ || stall_timer_.pending()) return;  // stream_ is null while dial() is connecting
-  taken_ = passed_ - stream_->backlog();
+  bytes_sent_at_check_ = bytes_given_to_stream_ - stream_->backlog();
   stall_timer_.after(options_.stall_time);
 }
 
@@ -208,10 +208,10 @@ void TchannelConnection::on_drained() {
   if (ending_ && backlog() == 0 && events_.unused()) leave();
 }
 
-void TchannelConnection::on_stall() {
+void TchannelConnection::check_for_stall() {
   if (stage_ >= Stage::leaving) return;
-  const std::uint64_t taken = passed_ - stream_->backlog();
-  if (std::exchange(taken_, taken) != taken) return stall_timer_.after(options_.stall_time);
+  const std::uint64_t taken = bytes_given_to_stream_ - stream_->backlog();
+  if (std::exchange(bytes_sent_at_check_, taken) != taken) return stall_timer_.after(options_.stall_time);
   events_.on_misbehaved("the peer is not reading");
   close({Errc::connection_lost, "the peer is not reading any of the data queued for it", is_open()});
 }
@@ -237,7 +237,7 @@ void TchannelConnection::leave() {
   stage_ = Stage::leaving;
   is_paused_ = false;
   timer_.after(limits::tchannel_farewell_time);
-  pass_output();
+  move_output_to_stream();
   stream_->read();  // reading may be paused, and must run to detect the peer's EOF
   stream_->end_output();
 }
@@ -270,7 +270,7 @@ void TchannelConnection::abort(CallFailure failure) {
   close(std::move(failure));
 }
 
-void TchannelConnection::on_time() {
+void TchannelConnection::on_timeout() {
   if (stage_ == Stage::leaving)
     return close({Errc::connection_lost, "the connection was closed by this side"});
   const std::string why = "no init frame in time";

@@ -120,6 +120,7 @@ class TchannelConnection final : public StreamEvents {
   [[nodiscard]] std::string local_host() const { return stream_ ? stream_->local_host() : std::string(); }
 
  private:
+  // The phases of the connection's life, in order.
   enum class Stage : std::uint8_t {
     connecting,
     awaiting_init_res,  // dialled; init req has been sent
@@ -128,21 +129,23 @@ class TchannelConnection final : public StreamEvents {
     leaving,  // discards input until the peer's EOF, then closes
     closed,
   };
-  void begin(Stage);
+  void begin_handshake(Stage);
   void on_connected(Result<Socket>);
+  // Events of the socket (StreamEvents).
   void on_bytes() override;
   void on_eof() override;
   void on_drained() override;
   void on_broken(boost::system::error_code) override;
   // Called when the handshake, or the wait for the peer's EOF, has timed out.
-  void on_time();
-  void on_stall();
-  [[nodiscard]] bool take_frame();
+  void on_timeout();
+  void check_for_stall();
+  // Both return false if no further frame can be handled now.
+  [[nodiscard]] bool handle_next_frame();
   [[nodiscard]] bool on_frame(const tchannel::FrameView&);
   void on_init(const tchannel::FrameView&);
   void on_error_frame(const tchannel::FrameView&);
   void send_init(tchannel::FrameType, std::uint32_t id);
-  void pass_output();
+  void move_output_to_stream();
 
   boost::asio::io_context& io_;
   Timers& timers_;
@@ -157,11 +160,12 @@ class TchannelConnection final : public StreamEvents {
   security::TlsSessionPtr tls_;  // kept here until stream_ is created and takes it
   std::optional<Stream> stream_;
   std::string out_;
-  std::size_t left_ = 0;      // bytes of input left unconsumed by the last on_bytes()
-  std::uint64_t passed_ = 0;  // total bytes of output given to stream_
-  std::uint64_t taken_ = 0;   // total bytes that the kernel had accepted when stall_timer_ was set
-  Timer timer_;               // timeout for the handshake, later for the peer's EOF after leave()
-  Timer stall_timer_;         // runs while output is queued
+  std::size_t unconsumed_bytes_ = 0;         // bytes of input left unconsumed by the last on_bytes()
+  std::uint64_t bytes_given_to_stream_ = 0;  // total bytes of output given to stream_
+  std::uint64_t bytes_sent_at_check_ =
+      0;               // total bytes that the kernel had accepted when stall_timer_ was set
+  Timer timer_;        // timeout for the handshake, later for the peer's EOF after leave()
+  Timer stall_timer_;  // runs while output is queued
 };
 
 }  // namespace ringside::net

@@ -16,7 +16,7 @@ constexpr std::string_view instance_header = "ringside_instance";
 constexpr int hops_max = 8;  // the highest value that forward.max_hops allows
 
 // Returns `host_port` if it can be dialled, else an empty string. Peers that do not listen say 0.0.0.0:0.
-std::string dialable(std::string_view host_port) {
+std::string dialable_or_empty(std::string_view host_port) {
   const auto address = parse_address(host_port);
   if (!address || address->is_unix() || address->port == 0 || address->is_wildcard()) return {};
   return std::string(host_port);
@@ -55,7 +55,7 @@ Result<TchannelIdentity, std::string> validate_init(std::span<const std::uint8_t
   const auto header = [&](std::string_view name) { return std::string(tchannel::find(init->headers, name)); };
   if (header("host_port").empty()) return std::string("header host_port is required");
   TchannelIdentity identity;
-  identity.host_port = dialable(header("host_port"));
+  identity.host_port = dialable_or_empty(header("host_port"));
   identity.process_name = header("process_name");
   identity.language = header("tchannel_language");
   identity.ringside_version = header("ringside_version");

@@ -77,35 +77,38 @@ class TchannelLink final : public TchannelEvents,
   // Whether new calls may use this link. If a call times out and the peer has sent nothing in the meantime,
   // this returns false until input arrives. The peer may be gone, and a new connection would detect that
   // sooner.
-  [[nodiscard]] bool takes_calls() const { return connection_.takes_calls() && !peer_drains_ && !silent_; }
+  [[nodiscard]] bool takes_calls() const {
+    return connection_.takes_calls() && !peer_drains_ && !is_peer_silent_;
+  }
   // Whether the link closed unexpectedly, that is, while it was open and neither side was draining it.
   [[nodiscard]] bool broke() const { return broke_; }
   [[nodiscard]] const TchannelIdentity& identity() const { return identity_; }
-  [[nodiscard]] const std::string& dialled() const { return dialled_; }
+  [[nodiscard]] const std::string& dialled() const { return dialled_address_; }
   [[nodiscard]] const std::string& remote() const { return remote_; }
   [[nodiscard]] bool secured() const { return connection_.secured(); }
   [[nodiscard]] std::string local_host() const { return connection_.local_host(); }
   [[nodiscard]] const std::vector<std::string>& peer_names() const { return connection_.peer_names(); }
   [[nodiscard]] Instant last_active() const { return last_active_; }  // when bytes last arrived
   [[nodiscard]] bool unused() const override {
-    return outbound_.empty() && served_.size() == 0 && foreign_.empty() && app_bytes() == 0;
+    return outgoing_calls_.empty() && served_calls_.size() == 0 && foreign_calls_.empty() && app_bytes() == 0;
   }
 
  private:
-  struct Outbound {
-    Outbound(Timers& timers, std::function<void()> late, CallDone on_done, Lane which)
-        : done(std::move(on_done)), timer(timers, std::move(late)), lane(which) {}
+  struct OutgoingCall {
+    OutgoingCall(Timers& timers, std::function<void()> on_timeout, CallDone on_done, Lane which)
+        : done(std::move(on_done)), timer(timers, std::move(on_timeout)), lane(which) {}
     CallDone done;
     Timer timer;  // fires at the call's deadline
     Instant sent = Clock::now();
     Lane lane;
     std::optional<tchannel::CallRequest> unsent{};  // holds the request until the link is open
   };
-  struct Foreign {          // a call relayed to a worker; erased once both flags are true
-    bool asked = false;     // the last frame of the request has arrived
-    bool answered = false;  // the response or a refusal is complete; further request frames are dropped
+  struct ForeignCall {                 // a call relayed to a worker; erased once both flags are true
+    bool is_request_complete = false;  // the last frame of the request has arrived
+    bool is_answered = false;  // the response or a refusal is complete; further request frames are dropped
   };
 
+  // Callbacks from the connection (TchannelEvents).
   [[nodiscard]] TchannelSelf introduction() const override { return *options_; }
   void on_connected(int fd) override;
   void on_open(TchannelIdentity&&) override;
@@ -119,6 +122,7 @@ class TchannelLink final : public TchannelEvents,
   void on_calls_aborted(const CallFailure&) override;
   void on_closed(const CallFailure&) override;
 
+  // Callbacks for the incoming calls that this process serves itself (ServedCalls::Owner).
   void on_call(IncomingCall&&) override;
   void write_answer(std::uint32_t id, const ResponseStyle&, CallOutcome) override;
   void fail_protocol(std::uint32_t id, const std::string& why) override {
@@ -128,10 +132,10 @@ class TchannelLink final : public TchannelEvents,
   void on_request(const tchannel::FrameView&);
   void on_response(const tchannel::FrameView&);
   void on_cancel(const tchannel::FrameView&);
-  void send(std::uint32_t id, Outbound&, tchannel::CallRequest);
-  void finish(std::uint32_t id, CallResult);
+  void send(std::uint32_t id, OutgoingCall&, tchannel::CallRequest);
+  void finish_call(std::uint32_t id, CallResult);
   // Called when an outgoing call reaches its deadline.
-  void on_late(std::uint32_t id);
+  void on_call_timeout(std::uint32_t id);
   void on_idle();
   [[nodiscard]] Duration idle_time() const;
 
@@ -142,33 +146,34 @@ class TchannelLink final : public TchannelEvents,
 
   void flush();
   void flush_if_ending();
-  void take_app_frames();
-  [[nodiscard]] std::size_t app_bytes() const { return app_out_.size() - app_taken_; }
+  void move_app_frames_to_connection();
+  [[nodiscard]] std::size_t app_bytes() const { return app_out_.size() - app_out_offset_; }
 
   boost::asio::io_context& io_;
   Timers& timers_;
   TchannelLinkEvents& events_;
   const std::shared_ptr<const TchannelOptions> options_;
-  const std::string dialled_, remote_;
+  const std::string dialled_address_, remote_;
   TchannelConnection connection_;
   TchannelIdentity identity_;
   Timer idle_timer_;  // the idle timeout while open, then the drain timeout
   Instant last_active_ = Clock::now();
   bool peer_drains_ = false;
   bool broke_ = false;
-  bool silent_ = false;  // an outgoing call has timed out, and nothing has arrived since it was sent
+  bool is_peer_silent_ = false;  // an outgoing call has timed out, and nothing has arrived since it was sent
   bool flush_posted_ = false;
 
-  tchannel::Assembler answers_;
-  std::map<std::uint32_t, Outbound> outbound_;
-  ServedCalls served_;
-  std::map<std::uint32_t, Foreign> foreign_;
+  tchannel::Assembler response_assembler_;
+  std::map<std::uint32_t, OutgoingCall> outgoing_calls_;
+  ServedCalls served_calls_;
+  std::map<std::uint32_t, ForeignCall> foreign_calls_;
   std::size_t foreign_unreleased_ = 0;  // bytes of foreign calls' frames that the worker has not released yet
   std::size_t foreign_unwritten_ = 0;   // bytes of responses to foreign calls that wait in app_out_
   std::size_t foreign_writing_ = 0;     // bytes of responses to foreign calls that wait in connection_
-  // Frames of Lane::app wait here so that gossip goes first. The unsent part starts at offset app_taken_.
+  // Frames of Lane::app wait here so that gossip goes first. The unsent part starts at offset
+  // app_out_offset_.
   std::string app_out_;
-  std::size_t app_taken_ = 0;
+  std::size_t app_out_offset_ = 0;
 };
 
 }  // namespace ringside::net

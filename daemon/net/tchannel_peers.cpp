@@ -25,7 +25,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
         events(std::move(e)),
         timers(context) {}
 
-  struct Record {
+  struct LinkEntry {
     LinkPtr link;
     std::uint64_t number;
     bool tunnelled = false;  // a worker has relayed calls from this link, so on_closed() must notify it
@@ -47,7 +47,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
   }
 
   // Returns the links, oldest first. `links` itself is ordered by pointer value, which differs between runs.
-  [[nodiscard]] std::vector<LinkPtr> by_age() const {
+  [[nodiscard]] std::vector<LinkPtr> links_by_age() const {
     std::vector<LinkPtr> all;
     for (const auto& [link, record] : links) all.push_back(record.link);
     std::ranges::sort(all, {}, [this](const LinkPtr& link) { return links.at(link.get()).number; });
@@ -56,9 +56,9 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
 
   // Drains the dialled connection that has been idle longest. In a large cluster most connections are idle
   // for minutes between pings. Returns false if all are in use.
-  [[nodiscard]] bool make_room() const {
+  [[nodiscard]] bool drain_idlest_link() const {
     TchannelLink* idlest = nullptr;
-    for (const LinkPtr& link : by_age()) {
+    for (const LinkPtr& link : links_by_age()) {
       const bool idle = !link->dialled().empty() && link->is_open() && link->unused();
       if (idle && (idlest == nullptr || link->last_active() < idlest->last_active())) idlest = link.get();
     }
@@ -68,9 +68,9 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
   }
 
   Result<TchannelLink*, CallFailure> dial(const std::string& address, const security::Tls* tls) {
-    const auto to = dialable(address);
+    const auto to = parse_ip_address(address);
     if (!to) return CallFailure{Errc::bad_message, "'" + address + "' is not an ip:port that can be dialled"};
-    if (links.size() - accepted_links >= connections_max && !make_room())
+    if (links.size() - accepted_links >= connections_max && !drain_idlest_link())
       return CallFailure{Errc::too_large,
                          "too many open connections (" + std::to_string(connections_max) + ")"};
     TchannelLink& link = add(address, address);
@@ -79,7 +79,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
     return &link;
   }
 
-  static std::optional<Address> dialable(const std::string& address) {
+  static std::optional<Address> parse_ip_address(const std::string& address) {
     const auto parsed = parse_address(address);
     if (!parsed || parsed->port == 0) return std::nullopt;
     boost::system::error_code not_literal;
@@ -89,16 +89,16 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
 
   TchannelLink& add(const std::string& dialled, const std::string& remote) {
     const auto link = std::make_shared<TchannelLink>(io, timers, *this, options, dialled, remote);
-    links.emplace(link.get(), Record{link, next_number++});
+    links.emplace(link.get(), LinkEntry{link, next_number++});
     if (dialled.empty()) ++accepted_links;
     return *link;
   }
 
   // Destroys the link later, from the event loop, because callers up the stack may still use the link.
   void destroy_later(LinkPtr link) {
-    ended.push_back(std::move(link));
+    closed_links.push_back(std::move(link));
     boost::asio::post(io, [weak = weak_from_this()] {
-      if (const auto self = weak.lock()) self->ended.clear();
+      if (const auto self = weak.lock()) self->closed_links.clear();
     });
   }
 
@@ -109,32 +109,32 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
   }
 
   void on_misbehaved(TchannelLink& link, const std::string& what) override {
-    if (!closed && &link != identifying.get()) events.misbehaved(link.remote(), what);
+    if (!closed && &link != identify_link.get()) events.misbehaved(link.remote(), what);
   }
 
   [[nodiscard]] bool takes_foreign() const override { return events.foreign != nullptr; }
   void on_foreign_frame(TchannelLink& link, std::string_view frame) override {
-    tunnel(link, {.frames = std::string(frame)});
+    send_tunnel_update(link, {.frames = std::string(frame)});
   }
   void on_foreign_written(TchannelLink& link, std::size_t bytes) override {
-    tunnel(link, {.written = bytes});
+    send_tunnel_update(link, {.written = bytes});
   }
 
-  void tunnel(TchannelLink& link, TunnelUpdate update) {
+  void send_tunnel_update(TchannelLink& link, TunnelUpdate update) {
     const auto found = links.find(&link);
     if (found == links.end()) return;  // ignores calls on the temporary link of identify()
     found->second.tunnelled = true;
     update.connection = found->second.number;
     update.answer = [&context = io, weak = link.weak_from_this()](std::string frames, std::size_t taken) {
       boost::asio::post(context, [weak, frames = std::move(frames), taken] {
-        if (const auto answered = weak.lock()) answered->send_foreign_response(frames, taken);
+        if (const auto live_link = weak.lock()) live_link->send_foreign_response(frames, taken);
       });
     };
     events.foreign(std::move(update));
   }
 
   void on_opened(TchannelLink& link) override {
-    if (&link == identifying.get()) return on_identified(link);
+    if (&link == identify_link.get()) return on_identified(link);
     const auto& identity = link.identity();
     if (!identity.instance.empty() && identity.instance == options->instance) {
       // This process has dialled itself. Only the dialling end closes, so that its calls get Errc::oneself.
@@ -142,18 +142,18 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
       return;
     }
     if (!check_same_cluster(link)) return;
-    if (const auto wrong = wrong_name(link); !wrong.empty()) {
+    if (const auto wrong = certificate_name_error(link); !wrong.empty()) {
       if (!closed) events.misbehaved(link.remote(), wrong);
       return link.close({Errc::refused, wrong});
     }
     if (!identity.host_port.empty() && identity.host_port != link.dialled())
       by_address.emplace(identity.host_port, &link);
     if (!closed && events.met) events.met(identity);
-    retire_plain(link);  // TLS may have become mandatory during the handshake
+    drain_if_plain_forbidden(link);  // TLS may have become mandatory during the handshake
   }
 
   void on_closed(TchannelLink& link) override {
-    if (&link == identifying.get()) return destroy_later(std::move(identifying));
+    if (&link == identify_link.get()) return destroy_later(std::move(identify_link));
     std::erase_if(by_address, [&](const auto& record) { return record.second == &link; });
     const auto record = links.extract(&link);
     if (record.mapped().tunnelled) {
@@ -170,13 +170,13 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
   // --- checks of a peer's identity
 
   void on_identified(TchannelLink& link) {
-    const auto done = std::exchange(identified, nullptr);
+    const auto done = std::exchange(on_identity, nullptr);
     link.close({Errc::cancelled, "only the peer's identity was wanted"});
     if (!closed) done(link.identity());
   }
 
   // Drains a plain connection if plain connections are no longer permitted.
-  void retire_plain(TchannelLink& link) const {
+  void drain_if_plain_forbidden(TchannelLink& link) const {
     const bool plain_allowed = link.dialled().empty() ? security.takes_plain : security.dials_plain;
     if (!plain_allowed && !link.secured()) link.drain("this member speaks TLS from now on");
   }
@@ -187,7 +187,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
 
   // Returns an error message if the peer's certificate doesn't name the member at the address that the peer
   // announced. Otherwise returns an empty string.
-  [[nodiscard]] std::string wrong_name(const TchannelLink& link) const {
+  [[nodiscard]] std::string certificate_name_error(const TchannelLink& link) const {
     const auto& names = link.peer_names();
     const auto& announced = link.identity().host_port;
     const auto expected = names.empty() || announced.empty() ? std::string() : name_of(announced);
@@ -221,7 +221,7 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
   };
 
   // Wraps `done` so that it is not called after close().
-  CallDone guarded(CallDone done) {
+  CallDone unless_closed(CallDone done) {
     return [weak = weak_from_this(), done = std::move(done)](CallResult result) {
       if (const auto self = weak.lock(); self && !self->closed) done(std::move(result));
     };
@@ -233,23 +233,23 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
 
   void start(Call call) {
     if (closed) return;
-    call.done = guarded(std::move(call.done));
+    call.done = unless_closed(std::move(call.done));
     const Fault* fault = faults ? faults->of(call.address) : nullptr;
-    if (fault == nullptr) return place(std::move(call));
+    if (fault == nullptr) return send_call(std::move(call));
     // If the injected fault drops the call or delays it too long, the call times out at its deadline.
     const Instant due = std::min(fault->drop ? never : Clock::now() + fault->delay, call.deadline);
     const std::uint64_t number = next_number++;
     const auto fire = [this, number, due, call = std::move(call)] {
-      late.erase(number);
+      delayed_calls.erase(number);
       if (closed) return;
       if (due == call.deadline)
         return call.done(CallFailure{Errc::timed_out, "lost on purpose (/v1/faults)"});
-      place(call);
+      send_call(call);
     };
-    late.try_emplace(number, timers, fire).first->second.at(due);
+    delayed_calls.try_emplace(number, timers, fire).first->second.at(due);
   }
 
-  void place(Call call) {
+  void send_call(Call call) {
     TchannelLink* link = find(call.address, call.over, call.secured);
     if (link == nullptr) {
       const auto* tls = call.secured ? security.tls.get() : security.dials_with();
@@ -271,13 +271,13 @@ struct TchannelPeers::State final : TchannelLinkEvents, std::enable_shared_from_
   bool closed = false;
   std::uint64_t next_number = 1;
   Timers timers;
-  std::map<std::uint64_t, Timer> late;  // calls that an injected fault (/v1/faults) delays or drops
-  std::map<const TchannelLink*, Record> links;
+  std::map<std::uint64_t, Timer> delayed_calls;  // calls that an injected fault (/v1/faults) delays or drops
+  std::map<const TchannelLink*, LinkEntry> links;
   std::size_t accepted_links = 0;
   std::multimap<std::string, TchannelLink*> by_address;
-  LinkPtr identifying;  // the link of the identify() in progress; null: none
-  Identified identified;
-  std::vector<LinkPtr> ended;  // closed links, kept until nothing on the stack can use them
+  LinkPtr identify_link;  // the link of the identify() in progress; null: none
+  Identified on_identity;
+  std::vector<LinkPtr> closed_links;  // closed links, kept until nothing on the stack can use them
 };
 
 TchannelPeers::TchannelPeers(boost::asio::io_context& io, TchannelOptions options,
@@ -295,7 +295,7 @@ void TchannelPeers::call_secured(const std::string& address, tchannel::CallReque
 }
 
 void TchannelPeers::fail_later(CallDone done) {
-  state_->fail_later(state_->guarded(std::move(done)), {Errc::cancelled, "not sent"});
+  state_->fail_later(state_->unless_closed(std::move(done)), {Errc::cancelled, "not sent"});
 }
 
 std::vector<std::string> TchannelPeers::peer_names(const std::string& address) const {
@@ -320,23 +320,23 @@ void TchannelPeers::introduce(const std::string& host_port, const ClusterId& clu
   options.host_port = host_port;
   options.cluster = cluster;
   state_->options = std::make_shared<const TchannelOptions>(std::move(options));
-  for (const auto& link : state_->by_age()) link->drain("this member has changed its identity");
+  for (const auto& link : state_->links_by_age()) link->drain("this member has changed its identity");
 }
 
 // Dials a separate connection, and closes it as soon as the handshake has shown the peer's identity.
 void TchannelPeers::identify(const std::string& address, const Identified& done) {
   State& s = *state_;
-  const auto to = State::dialable(address);
-  if (s.closed || !to || s.identifying) return;
-  s.identified = done;
-  s.identifying = std::make_shared<TchannelLink>(s.io, s.timers, s, s.options, address, address);
+  const auto to = State::parse_ip_address(address);
+  if (s.closed || !to || s.identify_link) return;
+  s.on_identity = done;
+  s.identify_link = std::make_shared<TchannelLink>(s.io, s.timers, s, s.options, address, address);
   const auto* tls = s.security.dials_with();
-  s.identifying->dial(*to, tls == nullptr ? nullptr : tls->dial(security::Protocol::gossip, ""));
+  s.identify_link->dial(*to, tls == nullptr ? nullptr : tls->dial(security::Protocol::gossip, ""));
 }
 
 std::vector<std::string> TchannelPeers::reached_at() const {
   std::vector<std::string> hosts;
-  for (const auto& link : state_->by_age()) {
+  for (const auto& link : state_->links_by_age()) {
     const bool from_peer = link->dialled().empty() && !link->identity().host_port.empty();
     if (!from_peer || !link->takes_calls()) continue;
     auto host = link->local_host();
@@ -352,7 +352,7 @@ std::string TchannelPeers::local_host_towards(const std::string& address) const 
 
 void TchannelPeers::set_security(security::PeerSecurity security) {
   state_->security = std::move(security);
-  for (const auto& link : state_->by_age()) state_->retire_plain(*link);
+  for (const auto& link : state_->links_by_age()) state_->drain_if_plain_forbidden(*link);
 }
 
 void TchannelPeers::adopt(Stream::Released accepted, const std::string& remote) {
@@ -364,8 +364,8 @@ void TchannelPeers::adopt(Stream::Released accepted, const std::string& remote) 
 
 void TchannelPeers::close() {
   state_->closed = true;
-  auto all = state_->by_age();
-  if (state_->identifying) all.push_back(state_->identifying);
+  auto all = state_->links_by_age();
+  if (state_->identify_link) all.push_back(state_->identify_link);
   for (const auto& link : all) link->close({Errc::cancelled, "shutting down"});
 }
 

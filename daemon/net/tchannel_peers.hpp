@@ -23,8 +23,10 @@ namespace ringside::net {
 class TchannelPeers {
  public:
   struct Events {
+    // Receives each complete incoming call.
     std::function<void(IncomingCall)> call;
     std::function<void(const TchannelIdentity&)> met;  // a handshake is complete
+    // A peer has violated the protocol.
     std::function<void(const std::string& peer, const std::string& what)> misbehaved;
     std::function<void(TunnelUpdate)> foreign{};  // receives calls for the app; if unset, they go to `call`
     std::function<void()> turned_away{};          // an accepted connection exceeded connections_max

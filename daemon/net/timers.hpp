@@ -26,6 +26,7 @@ class Timers {
   friend class Timer;
   using SystemTimer = boost::asio::basic_waitable_timer<Clock, boost::asio::wait_traits<Clock>,
                                                         boost::asio::io_context::executor_type>;
+  // arm() sets the system timer to the earliest deadline, and fire() runs the timers that are due.
   void arm();
   void fire();
   DeadlineQueue queue_;

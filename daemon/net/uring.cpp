@@ -28,9 +28,9 @@ constexpr std::size_t buffer_list_bytes = limits::uring_buffers * sizeof(io_urin
 constexpr std::size_t buffer_memory_bytes =
     buffer_list_bytes + limits::uring_buffers * limits::uring_buffer_bytes;
 // From Linux 6.13 on, io_uring_enter(2) may return after this many completions, so wait() calls it again.
-constexpr std::size_t served_at_once = 20;
+constexpr std::size_t completions_per_enter = 20;
 // wait() stops collecting input at this many buffers, so that the next hop does not idle waiting for data.
-constexpr std::size_t round_buffers = 64;
+constexpr std::size_t max_buffers_per_wait = 64;
 // IORING_FEAT_NO_IOWAIT and IORING_ENTER_NO_IOWAIT from Linux 6.15, which liburing 2.3 doesn't define.
 constexpr unsigned feature_no_iowait = 1U << 17;
 constexpr unsigned enter_no_iowait = 1U << 7;
@@ -69,23 +69,23 @@ std::string why_refused(int error) {
 
 void Uring::Inbox::consume(std::size_t count) {
   bytes_.remove_prefix(count);
-  if (bytes_.empty() && !kept_.empty()) std::string().swap(kept_);
+  if (bytes_.empty() && !owned_bytes_.empty()) std::string().swap(owned_bytes_);
 }
 
 void Uring::Inbox::keep() {
-  if (kept_.empty()) bytes_ = kept_.assign(bytes_);
+  if (owned_bytes_.empty()) bytes_ = owned_bytes_.assign(bytes_);
 }
 
 void Uring::Inbox::append(std::string_view more) {
   const std::size_t size = bytes_.size() + more.size();
   if (bytes_.empty()) {
     bytes_ = more;
-  } else if (kept_.empty() && bytes_.data() + bytes_.size() == more.data()) {
+  } else if (owned_bytes_.empty() && bytes_.data() + bytes_.size() == more.data()) {
     bytes_ = {bytes_.data(), size};
   } else {
     keep();
-    kept_ += more;
-    bytes_ = std::string_view(kept_).substr(kept_.size() - size);
+    owned_bytes_ += more;
+    bytes_ = std::string_view(owned_bytes_).substr(owned_bytes_.size() - size);
   }
 }
 
@@ -95,7 +95,7 @@ struct Uring::Queues {
   ~Queues() {
     if (made) io_uring_queue_exit(&uring);
     if (memory != MAP_FAILED) ::munmap(memory, buffer_memory_bytes);
-    if (wakeup >= 0) ::close(wakeup);
+    if (wakeup_epoll >= 0) ::close(wakeup_epoll);
   }
 
   // Returns 0 or an errno.
@@ -115,20 +115,20 @@ struct Uring::Queues {
     buffers.ring_entries = limits::uring_buffers;
     if (const int result = io_uring_register_buf_ring(&uring, &buffers, 0)) return -result;
     if (sleep == Sleep::as_kernel_allows && (uring.features & feature_no_iowait) != 0) return 0;
-    wakeup = ::epoll_create1(EPOLL_CLOEXEC);
-    return wakeup < 0 ? errno : 0;
+    wakeup_epoll = ::epoll_create1(EPOLL_CLOEXEC);
+    return wakeup_epoll < 0 ? errno : 0;
   }
 
   [[nodiscard]] io_uring_buf_ring* buffer_list() const { return static_cast<io_uring_buf_ring*>(memory); }
   [[nodiscard]] char* buffer(std::uint16_t id) const {
     return static_cast<char*>(memory) + buffer_list_bytes + id * limits::uring_buffer_bytes;
   }
-  [[nodiscard]] bool sleeps_in_poll() const { return wakeup >= 0; }
+  [[nodiscard]] bool sleeps_in_poll() const { return wakeup_epoll >= 0; }
 
   io_uring uring{};
   bool made = false;
   void* memory = MAP_FAILED;  // one mapping: the list of free buffers, followed by the buffers
-  int wakeup = -1;            // for sleep_in_poll(): an epoll descriptor with the sockets of all inboxes
+  int wakeup_epoll = -1;      // for sleep_in_poll(): an epoll descriptor with the sockets of all inboxes
 };
 
 Uring::Uring() : queues_(std::make_unique<Queues>()) {}
@@ -150,8 +150,8 @@ void Uring::enable() {
 // Cancels the receives explicitly. Closing the io_uring would cancel them asynchronously, which keeps the
 // sockets open in the meantime.
 Uring::~Uring() {
-  while (receives_ > 0) {
-    io_uring_sqe& submission = prepare();
+  while (pending_receives_ > 0) {
+    io_uring_sqe& submission = next_submission();
     io_uring_prep_cancel64(&submission, 0, IORING_ASYNC_CANCEL_ANY);
     submission.user_data = operation_id(Operation::cancel);
     enter(1);
@@ -165,21 +165,21 @@ Uring::~Uring() {
 void Uring::receive(int socket, Inbox& inbox) {
   assert(!inbox.receiving() && !inbox.ended);
   epoll_event readable{EPOLLIN, {}};
-  if (queues_->sleeps_in_poll() && ::epoll_ctl(queues_->wakeup, EPOLL_CTL_ADD, socket, &readable) != 0)
+  if (queues_->sleeps_in_poll() && ::epoll_ctl(queues_->wakeup_epoll, EPOLL_CTL_ADD, socket, &readable) != 0)
     return;
-  io_uring_sqe& submission = prepare();
+  io_uring_sqe& submission = next_submission();
   io_uring_prep_recv_multishot(&submission, socket, nullptr, 0, 0);
   submission.flags |= IOSQE_BUFFER_SELECT;
   submission.user_data = operation_id(Operation::receive, &inbox);
   inbox.socket_ = socket;
-  ++receives_;
+  ++pending_receives_;
 }
 
 // Repeats the cancellation until the receive has ended, because the kernel may miss a receive that is about
 // to run.
 void Uring::stop(Inbox& inbox) {
   while (inbox.receiving()) {
-    io_uring_sqe& submission = prepare();
+    io_uring_sqe& submission = next_submission();
     io_uring_prep_cancel64(&submission, operation_id(Operation::receive, &inbox), 0);
     submission.user_data = operation_id(Operation::cancel);
     enter(1);
@@ -188,7 +188,7 @@ void Uring::stop(Inbox& inbox) {
 
 void Uring::forget(Inbox& inbox) {
   stop(inbox);
-  if (inbox.place_ > 0) filled_[std::exchange(inbox.place_, 0) - 1] = nullptr;
+  if (inbox.ready_position_ > 0) ready_inboxes_[std::exchange(inbox.ready_position_, 0) - 1] = nullptr;
 }
 
 void Uring::send(std::span<Send> sends) {
@@ -196,19 +196,19 @@ void Uring::send(std::span<Send> sends) {
 #ifdef __SANITIZE_THREAD__  // see WatchedSocket::receive
     ::send(each.socket, "", 0, MSG_NOSIGNAL | MSG_DONTWAIT);
 #endif
-    io_uring_sqe& submission = prepare();
+    io_uring_sqe& submission = next_submission();
     io_uring_prep_send(&submission, each.socket, each.bytes.data(), each.bytes.size(),
                        MSG_NOSIGNAL | MSG_DONTWAIT);
     submission.user_data = operation_id(Operation::send, &each);
-    ++sends_;
+    ++pending_sends_;
   }
-  while (sends_ > 0) enter(1);
+  while (pending_sends_ > 0) enter(1);
 }
 
 std::array<bool, 2> Uring::wait(std::array<int, 2> descriptors, int timeout_ms) {
   for (std::size_t i = 0; i < descriptors.size(); ++i) {
     if (descriptors_[i] != Descriptor::unwatched) continue;
-    io_uring_sqe& submission = prepare();
+    io_uring_sqe& submission = next_submission();
     io_uring_prep_poll_add(&submission, descriptors[i], POLLIN);
     submission.user_data = operation_id(Operation::poll, &descriptors_[i]);
     descriptors_[i] = Descriptor::watched;
@@ -217,17 +217,18 @@ std::array<bool, 2> Uring::wait(std::array<int, 2> descriptors, int timeout_ms) 
       timeout_ms != 0 && !has_ready_inbox() && std::ranges::count(descriptors_, Descriptor::readable) == 0;
   if (must_sleep && queues_->sleeps_in_poll()) sleep_in_poll(descriptors, timeout_ms);
   std::size_t completed = must_sleep && !queues_->sleeps_in_poll() ? enter(1, timeout_ms) : enter(0);
-  while (completed >= served_at_once && used_buffers_.size() < round_buffers) completed = enter(0);
+  while (completed >= completions_per_enter && used_buffers_.size() < max_buffers_per_wait)
+    completed = enter(0);
   const std::array readable{descriptors_[0] == Descriptor::readable, descriptors_[1] == Descriptor::readable};
   std::ranges::replace(descriptors_, Descriptor::readable, Descriptor::unwatched);
   return readable;
 }
 
-// Sleeps until there is input. `wakeup` watches the sockets directly, because ring_fd does not show bytes
-// that have newly arrived at a socket. An eventfd on the io_uring cannot be used instead, because it is
+// Sleeps until there is input. `wakeup_epoll` watches the sockets directly, because ring_fd does not show
+// bytes that have newly arrived at a socket. An eventfd on the io_uring cannot be used instead, because it is
 // signalled late (findings/liburing-eventfd-comes-late.sh).
 void Uring::sleep_in_poll(std::array<int, 2> descriptors, int timeout_ms) {
-  std::array<pollfd, 4> watched{{{queues_->wakeup, POLLIN, 0},
+  std::array<pollfd, 4> watched{{{queues_->wakeup_epoll, POLLIN, 0},
                                  {queues_->uring.ring_fd, POLLIN, 0},
                                  {descriptors[0], POLLIN, 0},
                                  {descriptors[1], POLLIN, 0}}};
@@ -236,20 +237,20 @@ void Uring::sleep_in_poll(std::array<int, 2> descriptors, int timeout_ms) {
 
 Uring::Inbox* Uring::next() {
   while (has_ready_inbox()) {
-    Inbox* inbox = filled_[taken_++];
+    Inbox* inbox = ready_inboxes_[next_ready_index_++];
     if (inbox == nullptr) continue;
-    inbox->place_ = 0;
+    inbox->ready_position_ = 0;
     return inbox;
   }
-  filled_.clear();
-  taken_ = 0;
+  ready_inboxes_.clear();
+  next_ready_index_ = 0;
   provide_buffers();
   return nullptr;
 }
 
 // --- the queues
 
-io_uring_sqe& Uring::prepare() {
+io_uring_sqe& Uring::next_submission() {
   while (io_uring_sq_space_left(&queues_->uring) == 0) enter(0);
   return *io_uring_get_sqe(&queues_->uring);
 }
@@ -273,26 +274,26 @@ std::size_t Uring::enter(unsigned wait_for, int timeout_ms) {
   unsigned head = 0, count = 0;
   const io_uring_cqe* completion = nullptr;
   io_uring_for_each_cqe(&uring, head, completion) {
-    complete(*completion);
+    handle_completion(*completion);
     ++count;
   }
   io_uring_cq_advance(&uring, count);
   return count;
 }
 
-void Uring::complete(const io_uring_cqe& completion) {
+void Uring::handle_completion(const io_uring_cqe& completion) {
   switch (static_cast<Operation>(completion.user_data & operation_bits)) {
-    case Operation::receive: return fill(object_of<Inbox>(completion), completion);
+    case Operation::receive: return fill_inbox(object_of<Inbox>(completion), completion);
     case Operation::send:
       object_of<Send>(completion).sent = static_cast<std::size_t>(std::max(completion.res, 0));
-      --sends_;
+      --pending_sends_;
       return;
     case Operation::poll: object_of<Descriptor>(completion) = Descriptor::readable; return;
     case Operation::cancel: return;
   }
 }
 
-void Uring::fill(Inbox& inbox, const io_uring_cqe& completion) {
+void Uring::fill_inbox(Inbox& inbox, const io_uring_cqe& completion) {
   const int result = completion.res;
   if ((completion.flags & IORING_CQE_F_BUFFER) != 0) {
     const auto id = static_cast<std::uint16_t>(completion.flags >> IORING_CQE_BUFFER_SHIFT);
@@ -304,13 +305,13 @@ void Uring::fill(Inbox& inbox, const io_uring_cqe& completion) {
     inbox.error = -result;
   }
   if ((completion.flags & IORING_CQE_F_MORE) == 0) {
-    if (queues_->sleeps_in_poll()) ::epoll_ctl(queues_->wakeup, EPOLL_CTL_DEL, inbox.socket_, nullptr);
+    if (queues_->sleeps_in_poll()) ::epoll_ctl(queues_->wakeup_epoll, EPOLL_CTL_DEL, inbox.socket_, nullptr);
     inbox.socket_ = -1;
-    --receives_;
+    --pending_receives_;
   }
-  if (inbox.place_ > 0) return;
-  filled_.push_back(&inbox);
-  inbox.place_ = static_cast<std::uint32_t>(filled_.size());
+  if (inbox.ready_position_ > 0) return;
+  ready_inboxes_.push_back(&inbox);
+  inbox.ready_position_ = static_cast<std::uint32_t>(ready_inboxes_.size());
 }
 
 void Uring::provide_buffers() {

@@ -39,10 +39,10 @@ class Uring {
     friend class Uring;
     void append(std::string_view);
 
-    int socket_ = -1;          // the socket being received from
-    std::uint32_t place_ = 0;  // 1-based position in filled_; 0: not in it
-    std::string_view bytes_;   // unread bytes; points into the shared buffers or at the tail of kept_
-    std::string kept_;
+    int socket_ = -1;                   // the socket being received from
+    std::uint32_t ready_position_ = 0;  // 1-based position in ready_inboxes_; 0: not in it
+    std::string_view bytes_;  // unread bytes; points into the shared buffers or at the tail of owned_bytes_
+    std::string owned_bytes_;
   };
 
   struct Send {
@@ -74,7 +74,7 @@ class Uring {
   // Waits until an inbox has changed or one of `descriptors` is readable, and returns which descriptors are
   // readable. `descriptors` must be the same in every call. `timeout_ms` is as in poll(2). May return early.
   std::array<bool, 2> wait(std::array<int, 2> descriptors, int timeout_ms);
-  [[nodiscard]] bool has_ready_inbox() const { return taken_ < filled_.size(); }
+  [[nodiscard]] bool has_ready_inbox() const { return next_ready_index_ < ready_inboxes_.size(); }
   // Returns the next inbox that has changed, or nullptr. The caller must consume() or keep() its bytes,
   // because the call that returns nullptr gives the shared buffers back to the kernel.
   Inbox* next();
@@ -82,20 +82,21 @@ class Uring {
  private:
   struct Queues;
   Uring();
-  io_uring_sqe& prepare();
+  io_uring_sqe& next_submission();
+  // Submits operations and waits for `wait_for` completions. Returns how many completions it processed.
   std::size_t enter(unsigned wait_for, int timeout_ms = -1);
   void sleep_in_poll(std::array<int, 2> descriptors, int timeout_ms);
-  void complete(const io_uring_cqe&);
-  void fill(Inbox&, const io_uring_cqe&);
+  void handle_completion(const io_uring_cqe&);
+  void fill_inbox(Inbox&, const io_uring_cqe&);
   void provide_buffers();
 
   enum class Descriptor : std::uint32_t { unwatched, watched, readable };
   std::unique_ptr<Queues> queues_;
-  std::vector<Inbox*> filled_;
-  std::size_t taken_ = 0;  // index in filled_ at which next() continues
+  std::vector<Inbox*> ready_inboxes_;
+  std::size_t next_ready_index_ = 0;  // index in ready_inboxes_ at which next() continues
   std::vector<std::uint16_t> used_buffers_;
-  std::size_t receives_ = 0, sends_ = 0;     // operations that the kernel has not finished
-  std::array<Descriptor, 2> descriptors_{};  // the states of the descriptors of wait()
+  std::size_t pending_receives_ = 0, pending_sends_ = 0;  // operations that the kernel has not finished
+  std::array<Descriptor, 2> descriptors_{};               // the states of the descriptors of wait()
 };
 
 }  // namespace ringside::net

@@ -11,7 +11,7 @@
 namespace ringside::net {
 namespace {
 
-std::string failed(const std::string& what, const std::string& path) {
+std::string errno_message(const std::string& what, const std::string& path) {
   return "cannot " + what + " " + path + ": " + std::strerror(errno);
 }
 
@@ -37,17 +37,18 @@ bool flush_folder(const std::string& path) {
 }  // namespace
 
 Result<void, std::string> write_file_atomically(const std::string& path, std::string_view text) {
-  const std::string beside = path + ".new";
-  const int fd = ::open(beside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-  if (fd < 0) return failed("write", beside);
+  const std::string temporary_path = path + ".new";
+  const int fd = ::open(temporary_path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+  if (fd < 0) return errno_message("write", temporary_path);
   const bool written = ::fchmod(fd, 0600) == 0 && write_all(fd, text) && ::fsync(fd) == 0;
-  auto fault = written ? std::string() : failed("write", beside);
+  auto error = written ? std::string() : errno_message("write", temporary_path);
   ::close(fd);
-  if (fault.empty() && ::rename(beside.c_str(), path.c_str()) != 0) fault = failed("write", path);
-  if (fault.empty() && !flush_folder(path)) fault = failed("flush the folder of", path);
-  if (fault.empty()) return {};
-  ::unlink(beside.c_str());
-  return fault;
+  if (error.empty() && ::rename(temporary_path.c_str(), path.c_str()) != 0)
+    error = errno_message("write", path);
+  if (error.empty() && !flush_folder(path)) error = errno_message("flush the folder of", path);
+  if (error.empty()) return {};
+  ::unlink(temporary_path.c_str());
+  return error;
 }
 
 }  // namespace ringside::net

@@ -66,19 +66,19 @@ class WriteBatch {
         for (auto& item : *list)
           if (item == flushable) item = nullptr;
     }
-    finished_.push_back(std::move(object));
-    end_soon();
+    to_delete_.push_back(std::move(object));
+    schedule_run();
   }
 
  private:
   void schedule(std::vector<Flushable*>& list, Flushable& item) {
     if (std::exchange(item.scheduled_, true)) return;
     list.push_back(&item);
-    end_soon();
+    schedule_run();
   }
 
   // Ensures that run() is called soon. While the Poller dispatches events, it calls run() afterwards itself.
-  void end_soon() {
+  void schedule_run() {
     if (poller_.in_round() || running_ || std::exchange(posted_, true)) return;
     post([this] { posted_ = false; });
   }
@@ -97,8 +97,8 @@ class WriteBatch {
       list->clear();
     }
     running_ = false;
-    if (!links_.empty()) end_soon();  // a session's flush() has scheduled a link
-    finished_.clear();
+    if (!links_.empty()) schedule_run();  // a session's flush() has scheduled a link
+    to_delete_.clear();
   }
 
   void send_together(const std::vector<Flushable*>& list) {
@@ -110,7 +110,7 @@ class WriteBatch {
   boost::asio::io_context& io_;
   Poller& poller_;
   std::vector<Flushable*> links_, sessions_;
-  std::vector<std::unique_ptr<Deletable>> finished_;
+  std::vector<std::unique_ptr<Deletable>> to_delete_;
   SendBatch sends_;
   bool posted_ = false;
   bool running_ = false;  // run() is in progress, or follows the current handler

@@ -44,18 +44,18 @@ struct LogQueue {
 
 namespace {
 
-constexpr std::size_t queue_writes = 1024;
-constexpr int off = static_cast<int>(Level::error) + 1;
+constexpr std::size_t queue_capacity = 1024;
+constexpr int level_off = static_cast<int>(Level::error) + 1;
 
-spdlog::level::level_enum spd(Level level) {
+spdlog::level::level_enum to_spdlog_level(Level level) {
   return static_cast<spdlog::level::level_enum>(level);
 }
 static_assert(static_cast<int>(spdlog::level::trace) == static_cast<int>(Level::trace) &&
               static_cast<int>(spdlog::level::err) == static_cast<int>(Level::error));
 
-// Lines below own_level go only to readers of GET /v1/logs, not to stderr.
-std::atomic<int> least{off};      // lowest level that stderr or any reader wants
-std::atomic<int> own_level{off};  // lowest level that goes to stderr
+// Lines below stderr_level go only to readers of GET /v1/logs, not to stderr.
+std::atomic<int> least{level_off};         // lowest level that stderr or any reader wants
+std::atomic<int> stderr_level{level_off};  // lowest level that goes to stderr
 
 // Keeps the most recent log lines, and a queue of unread lines for each reader of GET /v1/logs.
 class TapSink final : public spdlog::sinks::base_sink<std::mutex> {
@@ -64,7 +64,7 @@ class TapSink final : public spdlog::sinks::base_sink<std::mutex> {
     const std::lock_guard lock(mutex_);
     taps_.push_back(tap);
     update_level();
-    for (const auto& [level, line] : kept_)
+    for (const auto& [level, line] : recent_lines_)
       if (level >= tap->least) tap->add(line);
   }
 
@@ -88,20 +88,20 @@ class TapSink final : public spdlog::sinks::base_sink<std::mutex> {
   std::string recent(Level from) {
     const std::lock_guard lock(mutex_);
     std::string text;
-    for (const auto& [level, line] : kept_)
+    for (const auto& [level, line] : recent_lines_)
       if (level >= from) text += line;
     return text;
   }
 
   void set_level(Level level) {
     const std::lock_guard lock(mutex_);
-    own_level.store(static_cast<int>(level), std::memory_order_relaxed);
+    stderr_level.store(static_cast<int>(level), std::memory_order_relaxed);
     update_level();
   }
 
  private:
   void update_level() {
-    int wanted = own_level.load(std::memory_order_relaxed);
+    int wanted = stderr_level.load(std::memory_order_relaxed);
     for (const auto& tap : taps_) wanted = std::min(wanted, static_cast<int>(tap->least));
     least.store(wanted, std::memory_order_relaxed);
   }
@@ -112,12 +112,12 @@ class TapSink final : public spdlog::sinks::base_sink<std::mutex> {
     line += '\n';
     for (const auto& tap : taps_)
       if (level >= tap->least) tap->add(line);
-    if (kept_.size() >= limits::log_lines_kept) kept_.pop_front();
-    kept_.emplace_back(level, std::move(line));
+    if (recent_lines_.size() >= limits::log_lines_kept) recent_lines_.pop_front();
+    recent_lines_.emplace_back(level, std::move(line));
   }
   void flush_() override {}
 
-  std::deque<std::pair<Level, std::string>> kept_;
+  std::deque<std::pair<Level, std::string>> recent_lines_;
   std::vector<std::shared_ptr<LogQueue>> taps_;
 };
 
@@ -142,13 +142,13 @@ class FileSink final : public spdlog::sinks::base_sink<std::mutex> {
 
 // Counts failed writes of the access log. Logs the first one, then at most one a minute, because the main log
 // is often on the same full disk.
-class Failures {
+class AccessLogFailures {
  public:
   void add(const std::string& cause) {  // called on the access log's writer thread
     ++count_;
     const auto now = std::chrono::steady_clock::now();
-    if (logged_ && now - *logged_ < std::chrono::minutes(1)) return;
-    logged_ = now;
+    if (last_logged_at_ && now - *last_logged_at_ < std::chrono::minutes(1)) return;
+    last_logged_at_ = now;
     log(Level::error, "access_log_not_written",
         {{"cause", cause}, {"writes", static_cast<std::int64_t>(count_.load())}});
   }
@@ -156,9 +156,9 @@ class Failures {
 
  private:
   std::atomic<std::uint64_t> count_{0};
-  std::optional<std::chrono::steady_clock::time_point> logged_;
+  std::optional<std::chrono::steady_clock::time_point> last_logged_at_;
 };
-Failures failures;
+AccessLogFailures access_log_failures;
 
 // A bounded queue, and the thread that writes it to the sinks. Destruction writes what is queued.
 class AsyncWriter {
@@ -170,7 +170,9 @@ class AsyncWriter {
     logger_->set_level(spdlog::level::trace);  // each sink filters by its own level
   }
   void on_error(spdlog::err_handler handler) { logger_->set_error_handler(std::move(handler)); }
-  void write(Level level, std::string_view text) { logger_->log(spd(level), spdlog::string_view_t(text)); }
+  void write(Level level, std::string_view text) {
+    logger_->log(to_spdlog_level(level), spdlog::string_view_t(text));
+  }
   [[nodiscard]] std::uint64_t dropped() const { return pool_->overrun_counter(); }
 
  private:
@@ -179,19 +181,20 @@ class AsyncWriter {
   // cannot see.
   std::shared_ptr<spdlog::async_logger> logger_;
   std::shared_ptr<spdlog::details::thread_pool> pool_ =
-      std::make_shared<spdlog::details::thread_pool>(queue_writes, 1);
+      std::make_shared<spdlog::details::thread_pool>(queue_capacity, 1);
 };
 
 struct Log {
   LineFormat format;
-  std::shared_ptr<spdlog::sinks::stderr_sink_mt> errors = std::make_shared<spdlog::sinks::stderr_sink_mt>();
+  std::shared_ptr<spdlog::sinks::stderr_sink_mt> stderr_sink =
+      std::make_shared<spdlog::sinks::stderr_sink_mt>();
   std::shared_ptr<TapSink> taps = std::make_shared<TapSink>();
-  AsyncWriter writer{"ringside", {errors, taps}};
+  AsyncWriter writer{"ringside", {stderr_sink, taps}};
 };
 
 // These pointers need no lock: they change only before the other threads start and after they have ended.
 std::unique_ptr<Log> the_log;
-std::function<void(std::string_view)> diversion;
+std::function<void(std::string_view)> diverted_output;
 std::unique_ptr<AsyncWriter> access_log;
 std::shared_ptr<FileSink> access_file;  // null: the access log is off or goes to standard output
 // Writes dropped by logs that have since been stopped. Kept so that the reported totals never restart at 0.
@@ -208,28 +211,28 @@ void start_log(Level level, bool json) {
 
 void stop_log() {
   if (!the_log) return;
-  least.store(off, std::memory_order_relaxed);
-  own_level.store(off, std::memory_order_relaxed);
+  least.store(level_off, std::memory_order_relaxed);
+  stderr_level.store(level_off, std::memory_order_relaxed);
   dropped_before += the_log->writer.dropped();
   the_log.reset();
 }
 
 void divert_log(Level level, std::function<void(std::string_view)> output) {
-  diversion = std::move(output);
+  diverted_output = std::move(output);
   set_log_level(level);
 }
 
 void set_log_level(Level level) {
   if (!the_log) {
-    own_level.store(static_cast<int>(level), std::memory_order_relaxed);
+    stderr_level.store(static_cast<int>(level), std::memory_order_relaxed);
     return least.store(static_cast<int>(level), std::memory_order_relaxed);
   }
-  the_log->errors->set_level(spd(level));
+  the_log->stderr_sink->set_level(to_spdlog_level(level));
   the_log->taps->set_level(level);
 }
 
 Level log_level() noexcept {
-  return static_cast<Level>(own_level.load(std::memory_order_relaxed));
+  return static_cast<Level>(stderr_level.load(std::memory_order_relaxed));
 }
 
 bool log_enabled(Level level) noexcept {
@@ -243,7 +246,7 @@ std::uint64_t log_lines_dropped() noexcept {
 void log(Level level, std::string_view event, std::initializer_list<KeyValue> pairs) {
   if (!log_enabled(level)) return;
   const auto now = std::chrono::floor<Millis>(std::chrono::system_clock::now());
-  if (diversion) diversion(format_line(LineFormat::text, now, level, event, pairs));
+  if (diverted_output) diverted_output(format_line(LineFormat::text, now, level, event, pairs));
   if (the_log) the_log->writer.write(level, format_line(the_log->format, now, level, event, pairs));
 }
 
@@ -270,7 +273,7 @@ std::string_view log_content_type() noexcept {
                                                         : "text/plain; charset=utf-8";
 }
 
-std::string lost_line(std::uint64_t lines) {
+std::string lines_lost_notice(std::uint64_t lines) {
   const auto now = std::chrono::floor<Millis>(std::chrono::system_clock::now());
   const auto format = the_log ? the_log->format : LineFormat::text;
   const std::initializer_list<KeyValue> pairs{{"lines", lines},
@@ -288,7 +291,7 @@ Result<void, std::string> start_access_log(const std::string& path) {
   spdlog::sink_ptr sink = access_file;
   if (!sink) sink = std::make_shared<spdlog::sinks::stdout_sink_mt>();
   access_log = std::make_unique<AsyncWriter>("access", spdlog::sinks_init_list{sink});
-  access_log->on_error([](const std::string& cause) { failures.add(cause); });
+  access_log->on_error([](const std::string& cause) { access_log_failures.add(cause); });
   return {};
 }
 
@@ -307,7 +310,7 @@ void write_access_log(std::string_view lines) {
 }
 
 std::uint64_t access_log_writes_dropped() noexcept {
-  return failures.count() + access_dropped_before + (access_log ? access_log->dropped() : 0);
+  return access_log_failures.count() + access_dropped_before + (access_log ? access_log->dropped() : 0);
 }
 
 }  // namespace ringside::obs

@@ -42,7 +42,7 @@ class LogTap {
 // The media type of log lines: "application/x-ndjson" if stderr gets JSON, else "text/plain; charset=utf-8".
 [[nodiscard]] std::string_view log_content_type() noexcept;
 // Formats a log line that tells a slow reader how many lines were dropped at this point of its stream.
-[[nodiscard]] std::string lost_line(std::uint64_t lines);
+[[nodiscard]] std::string lines_lost_notice(std::uint64_t lines);
 
 // The simulator's replacement for start_log(). `output` receives each line as text, on the thread that logged
 // it.

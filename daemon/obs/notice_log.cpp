@@ -169,7 +169,7 @@ struct NoticeLogger {
 
 }  // namespace
 
-void note(const swim::Notice& notice, ControlMetrics& metrics) {
+void log_notice(const swim::Notice& notice, ControlMetrics& metrics) {
   std::visit(NoticeLogger{metrics}, notice);
 }
 

@@ -7,6 +7,6 @@
 
 namespace ringside::obs {
 
-void note(const swim::Notice&, ControlMetrics&);
+void log_notice(const swim::Notice&, ControlMetrics&);
 
 }  // namespace ringside::obs

@@ -10,7 +10,7 @@ namespace {
 
 using swim::Stat;
 
-void translate(const swim::Measure& m, std::vector<StatValue>& out) {
+void append_stats_for(const swim::Measure& m, std::vector<StatValue>& out) {
   const auto add = [&](RingpopStat stat, std::int64_t count = 1, std::string_view suffix = {}) {
     out.push_back({stat, count, suffix});
   };
@@ -48,7 +48,7 @@ void translate(const swim::Measure& m, std::vector<StatValue>& out) {
   }
 }
 
-std::string milliseconds(std::int64_t us) {
+std::string format_milliseconds(std::int64_t us) {
   const std::string fraction = std::to_string(us % 1000);
   return std::to_string(us / 1000) + "." + std::string(3 - fraction.size(), '0') + fraction;
 }
@@ -59,7 +59,7 @@ std::vector<StatValue> ringpop_stats(const swim::Outbox& outbox) {
   std::vector<StatValue> out;
   std::int64_t applied = 0;
   for (const auto& measure : outbox.measures) {
-    translate(measure, out);
+    append_stats_for(measure, out);
     if (measure.stat == Stat::changes_applied) applied += measure.value;
   }
   for (const auto& notice : outbox.notices) {
@@ -75,12 +75,12 @@ std::vector<StatValue> ringpop_stats(const swim::Outbox& outbox) {
 }
 
 StatValue ringpop_stat(const ringpop::Request& request) {
-  struct Of {
+  struct StatForRequest {
     RingpopStat operator()(const ringpop::Join&) const { return "join.recv"; }
     RingpopStat operator()(const ringpop::Ping&) const { return "ping.recv"; }
     RingpopStat operator()(const ringpop::PingReq&) const { return "ping-req.recv"; }
   };
-  return {std::visit(Of{}, request)};
+  return {std::visit(StatForRequest{}, request)};
 }
 
 std::string statsd_datagram(std::string_view prefix, const StatValue& value) {
@@ -89,7 +89,7 @@ std::string statsd_datagram(std::string_view prefix, const StatValue& value) {
   switch (value.stat.type) {
     case StatType::counter: return out + std::to_string(value.value) + "|c";
     case StatType::gauge: return out + std::to_string(value.value) + "|g";
-    case StatType::timer: return out + milliseconds(std::max<std::int64_t>(value.value, 0)) + "|ms";
+    case StatType::timer: return out + format_milliseconds(std::max<std::int64_t>(value.value, 0)) + "|ms";
   }
   return out;
 }

@@ -120,13 +120,13 @@ class SlowKeys {
   using Table = std::array<Set, limits::slow_keys_kept / std::tuple_size_v<Set>>;
 
   [[gnu::cold]] void begin_period(Instant now) {
-    const bool follows = current_ && now < period_ends_ + limits::slow_keys_period;
-    period_ends_ = (follows ? period_ends_ : now) + limits::slow_keys_period;
+    const bool is_consecutive = current_ && now < period_ends_ + limits::slow_keys_period;
+    period_ends_ = (is_consecutive ? period_ends_ : now) + limits::slow_keys_period;
     for (auto* table : {&current_, &previous_})
       if (!*table) *table = std::make_unique<Table>();
     std::swap(current_, previous_);
     current_->fill({});
-    if (!follows) previous_->fill({});
+    if (!is_consecutive) previous_->fill({});
   }
 
   std::unique_ptr<Table> current_, previous_;

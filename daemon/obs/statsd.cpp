@@ -17,7 +17,7 @@
 namespace ringside::obs {
 namespace {
 
-std::string why(int error) {
+std::string errno_message(int error) {
   return std::error_code(error, std::generic_category()).message();
 }
 
@@ -32,7 +32,7 @@ Result<void, std::string> StatsdSink::write_to_file(const std::string& path) {
   close();
   // With O_NONBLOCK, opening a pipe that has no reader fails instead of blocking.
   fd_ = ::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0644);
-  if (fd_ < 0) return why(errno);
+  if (fd_ < 0) return errno_message(errno);
   struct stat status{};
   if (::fstat(fd_, &status) == 0) file_bytes_ = static_cast<std::uint64_t>(status.st_size);
   return {};
@@ -49,7 +49,7 @@ Result<void, std::string> StatsdSink::send_to(const Address& server) {
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> guard(found, &::freeaddrinfo);
   close();
   fd_ = ::socket(found->ai_family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (fd_ < 0) return why(errno);
+  if (fd_ < 0) return errno_message(errno);
   const auto* bytes = reinterpret_cast<const unsigned char*>(found->ai_addr);
   server_.assign(bytes, bytes + found->ai_addrlen);
   return {};
@@ -65,15 +65,15 @@ bool StatsdSink::take(WallTime time, std::string_view datagram) {
 }
 
 bool StatsdSink::append(WallTime time, std::string_view datagram) {
-  std::string line = torn_ ? "\n" : "";
+  std::string line = has_partial_line_ ? "\n" : "";
   append_time(line, time);
   line.append(": ").append(datagram).append("\n");
   if (file_bytes_ + line.size() > limits::statsd_file_bytes) return false;
   const ssize_t written = ::write(fd_, line.data(), line.size());
   if (written <= 0) return false;
   file_bytes_ += static_cast<std::uint64_t>(written);
-  torn_ = static_cast<std::size_t>(written) < line.size();
-  return !torn_;
+  has_partial_line_ = static_cast<std::size_t>(written) < line.size();
+  return !has_partial_line_;
 }
 
 }  // namespace ringside::obs

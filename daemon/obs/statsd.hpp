@@ -32,13 +32,14 @@ class StatsdSink {
   [[nodiscard]] bool take(WallTime, std::string_view datagram);  // outputs the datagram; false: it was lost
 
  private:
+  // Writes the datagram to the file. Returns false if it was not written completely.
   [[nodiscard]] bool append(WallTime, std::string_view datagram);
   void close();
 
   int fd_ = -1;
   std::vector<unsigned char> server_;  // the StatsD server's sockaddr; empty: the target is a file
   std::uint64_t file_bytes_ = 0;
-  bool torn_ = false;  // a short write has left the file's last line incomplete
+  bool has_partial_line_ = false;  // a short write has left the file's last line incomplete
 };
 
 }  // namespace ringside::obs

@@ -19,12 +19,12 @@
 namespace ringside::ownership {
 namespace {
 
-// Parses the number before the separator `sign`, and removes both from the text.
-std::optional<std::uint32_t> take_number(std::string_view& text, char sign) {
+// Parses the number before the separator `separator`, and removes both from the text.
+std::optional<std::uint32_t> take_number(std::string_view& text, char separator) {
   std::uint32_t number = 0;
   const char* const end = text.data() + text.size();
   const auto [stop, error] = std::from_chars(text.data(), end, number);
-  if (error != std::errc() || stop == end || *stop != sign) return std::nullopt;
+  if (error != std::errc() || stop == end || *stop != separator) return std::nullopt;
   text.remove_prefix(static_cast<std::size_t>(stop - text.data()) + 1);
   return number;
 }

@@ -1,6 +1,9 @@
 // Decides what a member may do when others stop responding. Each member holds a *lease* by renewing its row
 // in the store, and each renewal is a *round*. A member starts a *doubt*, by setting `doubts` in its row,
 // when some key may have two owners. No member trusts its cache during a doubt.
+//
+// A *gossip view* is the state of the cluster according to gossip. A *rival* is a member that may serve the
+// same key as this one. A row's `beat` counts its renewals.
 #include "daemon/ownership/lease_arbiter.hpp"
 
 #include <algorithm>
@@ -14,13 +17,14 @@ namespace ringside::ownership {
 namespace {
 
 // The owners on one side of a network partition.
-struct SplitSide {
+struct PartitionSide {
   std::set<std::pair<std::string, std::string>> owners{};  // their names and addresses
   bool is_alone = false;      // the side's only owner can't reach any member, not even one without an app
   std::size_t ring_size = 0;  // how many owners there should be, according to their rows
 
   void add(const MemberRecord& member) { owners.emplace(member.name, member.address); }
-  [[nodiscard]] bool beats(const SplitSide& other) const {
+  // Whether this side keeps serving rather than `other`. The larger side wins.
+  [[nodiscard]] bool beats(const PartitionSide& other) const {
     if (owners.size() != other.owners.size()) return owners.size() > other.owners.size();
     return std::tie(is_alone, owners) < std::tie(other.is_alone, other.owners);
   }
@@ -46,24 +50,26 @@ void LeaseArbiter::on_gossip(Instant now, GossipView gossip_view) {
     last_change_at_ = now;
     if (status == suspect || status == absent) is_urgent_ = true;
     // A proof of death doesn't apply to the next process at the same address.
-    if (status == heard && lost_.contains(address) && lost_[address].is_dead) lost_.erase(address);
+    if (status == heard && lost_members_.contains(address) && lost_members_[address].is_dead)
+      lost_members_.erase(address);
     if (status != absent) continue;
-    Lost& lost = lost_[address];
+    LostMember& lost = lost_members_[address];
     lost.beat = beat_;
-    if (!lost.is_dead) probes_.push_back(address);
+    if (!lost.is_dead) addresses_to_probe_.push_back(address);
   }
   if (gossip_view.self.role != gossip_view_.self.role ||
       gossip_view.self.address != gossip_view_.self.address)
     is_urgent_ = true;
   if (gossip_view.self != gossip_view_.self) last_change_at_ = now;
   if (now < awake_until_) awake_until_ = now + limits::member_lease;
-  // Other members don't start a doubt when they find the row of a member that has just started (see watch()).
-  // But they may have served any key until they met this member. So for member_young_time after acquiring or
-  // regaining its lease, a member invalidates its cache whenever it learns of another owner.
+  // Other members don't start a doubt when they find the row of a member that has just started (see
+  // update_watched_rows()). But they may have served any key until they met this member. So for
+  // member_young_time after acquiring or regaining its lease, a member invalidates its cache whenever it
+  // learns of another owner.
   if (now - limits::member_young_time < held_since_ && has_new_owner(gossip_view_, gossip_view)) ++epoch_;
   gossip_view_ = std::move(gossip_view);
   if (gossip_view_.lacks_report) begin_doubt(true);
-  count_votes();
+  find_winning_side();
 }
 
 void LeaseArbiter::on_inconclusive(Instant now) {
@@ -72,9 +78,9 @@ void LeaseArbiter::on_inconclusive(Instant now) {
 
 void LeaseArbiter::on_proof_of_death(const std::string& address) {
   if (!gossip_view_.has_joined) return;
-  lost_[address] = {beat_, true};
-  for (auto& [id, each] : watched_)
-    if (each.row.address == address) each.is_refusing = true;
+  lost_members_[address] = {beat_, true};
+  for (auto& [id, each] : watched_rows_)
+    if (each.row.address == address) each.refuses_connections = true;
   is_urgent_ = true;
 }
 
@@ -87,15 +93,15 @@ void LeaseArbiter::on_peer_has_store(Instant now) {
 }
 
 std::vector<std::string> LeaseArbiter::take_probes() {
-  return std::exchange(probes_, {});
+  return std::exchange(addresses_to_probe_, {});
 }
 
 std::vector<std::string> LeaseArbiter::take_accused() {
-  return std::exchange(accused_, {});
+  return std::exchange(accused_addresses_, {});
 }
 
 bool LeaseArbiter::asks_peers(Instant now) const {
-  return gossip_view_.has_joined && is_failing() && now >= renewed_ + limits::store_lost_time;
+  return gossip_view_.has_joined && is_failing() && now >= renewed_at_ + limits::store_lost_time;
 }
 
 // The store must have been working for a while, so that after a complete outage the asking member has time to
@@ -116,13 +122,13 @@ GossipView::Status LeaseArbiter::status_of(const Presence& row) const {
   return peer->second.status == gone && row.role == MemberRecord::Role::owner ? absent : peer->second.status;
 }
 
-bool LeaseArbiter::may_serve(const Watched& each) const {
+bool LeaseArbiter::may_serve(const WatchedRow& each) const {
   return each.row.role != MemberRecord::Role::idle && !each.is_dead() &&
          status_of(each.row) != GossipView::Status::gone;
 }
 
 // Whether that member and this one may serve the same key.
-bool LeaseArbiter::is_rival(const Watched& each) const {
+bool LeaseArbiter::is_rival(const WatchedRow& each) const {
   return may_serve(each) && (each.was_lost || status_of(each.row) == GossipView::Status::absent);
 }
 
@@ -132,20 +138,20 @@ bool LeaseArbiter::has_suspects() const {
 }
 
 bool LeaseArbiter::has_rivals() const {
-  return std::ranges::any_of(lost_, [](const auto& each) { return !each.second.is_dead; }) ||
-         std::ranges::any_of(watched_, [this](const auto& each) { return is_rival(each.second); });
+  return std::ranges::any_of(lost_members_, [](const auto& each) { return !each.second.is_dead; }) ||
+         std::ranges::any_of(watched_rows_, [this](const auto& each) { return is_rival(each.second); });
 }
 
 // A member that is merely late with its renewal keeps its row, because it would start a doubt when it came
 // back. The exception is when keeping the row would prolong an existing doubt.
-bool LeaseArbiter::is_removable(const Watched& each) const {
+bool LeaseArbiter::is_removable(const WatchedRow& each) const {
   const bool is_given_up = each.was_lost || status_of(each.row) >= GossipView::Status::gone;
-  return each.is_dead() || (each.has_ended && (is_given_up || each.row.doubts || doubt_));
+  return each.is_dead() || (each.has_lease_expired && (is_given_up || each.row.doubts || doubt_));
 }
 
-bool LeaseArbiter::all_agree() const {
+bool LeaseArbiter::all_agree_on_ring() const {
   return gossip_view_.self.is_settled && !gossip_view_.lacks_report &&
-         std::ranges::all_of(watched_, [this](const auto& each) {
+         std::ranges::all_of(watched_rows_, [this](const auto& each) {
            const Presence& row = each.second.row;
            return !may_serve(each.second) || (status_of(row) == GossipView::Status::heard &&
                                               row.ring == gossip_view_.self.ring && row.is_settled);
@@ -155,22 +161,23 @@ bool LeaseArbiter::all_agree() const {
 // Decides whether this member must yield to another side of a network partition. It counts every member that
 // it hasn't given up on for its own side, and never counts more members for another side than that side
 // counts for itself. As a result, the strongest side always keeps serving.
-void LeaseArbiter::count_votes() {
-  SplitSide own{.is_alone = std::ranges::all_of(gossip_view_.peers, [](const auto& each) {
-                  return each.second.status >= GossipView::Status::gone;
-                })};
-  if (gossip_view_.self.role == MemberRecord::Role::owner) own.add(gossip_view_.self);
+void LeaseArbiter::find_winning_side() {
+  PartitionSide own_side{.is_alone = std::ranges::all_of(gossip_view_.peers, [](const auto& each) {
+                           return each.second.status >= GossipView::Status::gone;
+                         })};
+  if (gossip_view_.self.role == MemberRecord::Role::owner) own_side.add(gossip_view_.self);
   // The other sides, grouped by ring. A member that can't reach anybody is a side of its own, whatever its
   // ring still says, so its id is added to the map key.
-  std::map<std::pair<std::int64_t, std::string>, SplitSide> others;
-  for (const auto& [id, each] : watched_) {
+  std::map<std::pair<std::int64_t, std::string>, PartitionSide> others;
+  for (const auto& [id, each] : watched_rows_) {
     const Presence& row = each.row;
-    if (each.has_ended || row.role != MemberRecord::Role::owner || row.cluster != gossip_view_.self.cluster)
+    if (each.has_lease_expired || row.role != MemberRecord::Role::owner ||
+        row.cluster != gossip_view_.self.cluster)
       continue;
     if (status_of(row) != GossipView::Status::absent) {
-      own.add(row);
-    } else if (each.lives) {
-      SplitSide& side = others[{row.ring, row.is_alone ? id : ""}];
+      own_side.add(row);
+    } else if (each.is_alive_unheard) {
+      PartitionSide& side = others[{row.ring, row.is_alone ? id : ""}];
       side.add(row);
       side.is_alone = row.is_alone;
       side.ring_size = std::max<std::size_t>(side.ring_size, row.is_alone ? 1 : row.ring_size);
@@ -180,13 +187,13 @@ void LeaseArbiter::count_votes() {
   // having the same ring only proves that members form a side if all members of that ring are on that side. A
   // member that has already lost doesn't require this proof again, or it would start serving keys whenever a
   // member of the winning side fails or restarts.
-  const SplitSide* best = &own;
+  const PartitionSide* best = &own_side;
   for (const auto& [ring, side] : others)
     if ((side.owners.size() >= side.ring_size || !outvoted_by_.empty()) && side.beats(*best)) best = &side;
-  outvoted_by_ = best == &own ? std::string() : best->owners.begin()->first;
+  outvoted_by_ = best == &own_side ? std::string() : best->owners.begin()->first;
 }
 
-Presence LeaseArbiter::make_row() const {
+Presence LeaseArbiter::make_own_row() const {
   Presence row{gossip_view_.self, id_, beat_, doubt_.has_value()};
   row.ring_size = gossip_view_.self.role == MemberRecord::Role::owner ? 1 : 0;
   bool hears_somebody = false;
@@ -202,52 +209,52 @@ Presence LeaseArbiter::make_row() const {
 
 Instant LeaseArbiter::next_round() const {
   if (!gossip_view_.has_joined) return never;
-  if (is_urgent_ || is_failing()) return began_;
-  return began_ + (must_delay_changes() ? Duration(limits::member_watch) : limits::store_check);
+  if (is_urgent_ || is_failing()) return round_began_at_;
+  return round_began_at_ + (must_delay_changes() ? Duration(limits::member_watch) : limits::store_check);
 }
 
 // During a doubt, each member limits how many rows it reads per second, so that the load on the store grows
 // only linearly with the cluster's size. This is safe, because renewals alone are enough to keep the caches
 // disabled, and only a read can end a doubt.
-bool LeaseArbiter::pauses_reads(Instant now) const {
-  const auto is_due = [this](const auto& each) { return is_removable(each.second); };
+bool LeaseArbiter::should_pause_reads(Instant now) const {
+  const auto is_due_for_removal = [this](const auto& each) { return is_removable(each.second); };
   // In these cases, this member needs to read the rows in case it has to start a doubt of its own.
   const bool is_alert = must_delay_changes() || now < inconclusive_until_ || has_suspects();
   if (!doubt_ && (is_alert || renewal_ != Renewal::in_doubt)) return false;
-  if (std::ranges::any_of(watched_, is_due)) return false;
-  Duration pause = std::ssize(watched_) * limits::doubt_row_pause;
+  if (std::ranges::any_of(watched_rows_, is_due_for_removal)) return false;
+  Duration pause = std::ssize(watched_rows_) * limits::doubt_row_pause;
   if (is_alert || now < last_change_at_ + limits::doubt_quiet_time)
-    pause = (std::ssize(watched_) - limits::pause_free_rows) * limits::active_row_pause;
+    pause = (std::ssize(watched_rows_) - limits::pause_free_rows) * limits::active_row_pause;
   if (!outvoted_by_.empty()) pause = std::min<Duration>(pause, limits::outvoted_pause);
   return now < read_at_ + pause;
 }
 
-bool LeaseArbiter::wants_rows(Instant now) const {
-  const auto is_open = [this](const auto& each) {
+bool LeaseArbiter::should_read_rows(Instant now) const {
+  const auto is_unresolved = [this](const auto& each) {
     return each.second.was_lost || status_of(each.second.row) == GossipView::Status::absent;
   };
-  if (awaits_lease_ || !lost_.empty()) return true;
-  if (pauses_reads(now)) return false;
+  if (awaits_lease_ || !lost_members_.empty()) return true;
+  if (should_pause_reads(now)) return false;
   return now < inconclusive_until_ || has_suspects() || renewal_ != Renewal::calm || doubt_ ||
-         std::ranges::any_of(watched_, is_open);
+         std::ranges::any_of(watched_rows_, is_unresolved);
 }
 
 LeaseArbiter::Round LeaseArbiter::begin_round(Instant now) {
-  began_ = now;
+  round_began_at_ = now;
   is_urgent_ = false;
   ++beat_;
-  Round round{.own = make_row(), .inserts = renewal_ == Renewal::removed, .reads = wants_rows(now)};
-  for (const auto& [id, each] : watched_)
+  Round round{.own = make_own_row(), .inserts = renewal_ == Renewal::removed, .reads = should_read_rows(now)};
+  for (const auto& [id, each] : watched_rows_)
     if (is_removable(each)) round.removes.push_back(each.row);
   return round;
 }
 
 void LeaseArbiter::end_round(Instant now, const Round& round, Renewal renewal,
                              const std::vector<Presence>& rows) {
-  contact_ = Contact::works;
-  if (!round.reads && !round.own.doubts && renewal_ == Renewal::calm) watched_.clear();
+  store_contact_ = StoreContact::works;
+  if (!round.reads && !round.own.doubts && renewal_ == Renewal::calm) watched_rows_.clear();
   // A doubt may have started and ended unnoticed while this member had no lease.
-  const bool has_gap = round.inserts || now >= renewed_ + limits::member_lease;
+  const bool has_gap = round.inserts || now >= renewed_at_ + limits::member_lease;
   if (has_gap || renewal == Renewal::in_doubt) ++epoch_;
   if (has_gap) held_since_ = last_change_at_ = now;
   renewal_ = renewal;
@@ -255,95 +262,97 @@ void LeaseArbiter::end_round(Instant now, const Round& round, Renewal renewal,
     doubt_.reset();  // restart the doubt, since no row has been announcing it
     return begin_doubt(true);
   }
-  renewed_ = began_;
-  awake_until_ = std::max(awake_until_, renewed_ + limits::member_lease);
+  renewed_at_ = round_began_at_;
+  awake_until_ = std::max(awake_until_, renewed_at_ + limits::member_lease);
   if (doubt_ && round.own.doubts) doubt_->stored_at = std::min(doubt_->stored_at, now);
   if (!round.reads) return;
-  read_at_ = began_;
-  watch(now, rows);
-  count_votes();
+  read_at_ = round_began_at_;
+  update_watched_rows(now, rows);
+  find_winning_side();
   accuse(now);
-  review_doubt(now);
+  update_doubt(now);
   // A row that someone has locked can't be removed, so changes wait instead until this member's own row has
   // had `doubts` set for longer than a lease.
   for (const Presence& row : round.removes)
-    if (const auto kept = watched_.find(row.id);
-        kept != watched_.end() && kept->second.has_ended && is_rival(kept->second))
+    if (const auto kept = watched_rows_.find(row.id);
+        kept != watched_rows_.end() && kept->second.has_lease_expired && is_rival(kept->second))
       begin_doubt(true);
   awaits_lease_ = awaits_lease_ && must_delay_changes();
-  const auto is_due = [this](const auto& each) { return is_removable(each.second); };
-  if (round.removes.empty() && std::ranges::any_of(watched_, is_due)) is_urgent_ = true;
+  const auto is_due_for_removal = [this](const auto& each) { return is_removable(each.second); };
+  if (round.removes.empty() && std::ranges::any_of(watched_rows_, is_due_for_removal)) is_urgent_ = true;
 }
 
 // The other members may have been unable to reach the store too, so the timing of their leases starts over.
 void LeaseArbiter::on_failure(bool is_store_down) {
-  contact_ = is_store_down ? Contact::store_down : Contact::fails;
-  for (auto& [id, each] : watched_) each.beat_since = never;
+  store_contact_ = is_store_down ? StoreContact::store_down : StoreContact::fails;
+  for (auto& [id, each] : watched_rows_) each.beat_since = never;
 }
 
-void LeaseArbiter::watch(Instant now, const std::vector<Presence>& rows) {
-  auto before = std::exchange(watched_, {});
+void LeaseArbiter::update_watched_rows(Instant now, const std::vector<Presence>& rows) {
+  auto before = std::exchange(watched_rows_, {});
   for (const Presence& row : rows) {
     if (row.id == id_) continue;
-    Watched& each = watched_[row.id] = std::move(before[row.id]);
+    WatchedRow& each = watched_rows_[row.id] = std::move(before[row.id]);
     if (static_cast<const MemberRecord&>(row) != each.row || row.doubts != each.row.doubts)
       last_change_at_ = now;
     const bool has_renewed = std::exchange(each.row, row).beat != row.beat;
     if (has_renewed || each.beat_since == never) each.beat_since = now;
-    each.has_ended =
-        !has_renewed && (each.has_ended || began_ >= each.beat_since + limits::member_lease_wait);
-    if (const auto lost = lost_.find(row.address); lost != lost_.end()) {
+    each.has_lease_expired = !has_renewed && (each.has_lease_expired ||
+                                              round_began_at_ >= each.beat_since + limits::member_lease_wait);
+    if (const auto lost = lost_members_.find(row.address); lost != lost_members_.end()) {
       each.was_lost = each.is_probed = true;
-      each.is_refusing = each.is_refusing || lost->second.is_dead;
+      each.refuses_connections = each.refuses_connections || lost->second.is_dead;
     }
     if (row.address == gossip_view_.self.address)
-      each.is_refusing = each.is_probed = true;  // an earlier process at this member's address
+      each.refuses_connections = each.is_probed = true;  // an earlier process at this member's address
 
     const auto status = status_of(row);
     if (status == GossipView::Status::heard && !each.was_lost) {
-      each = {.row = row, .beat_since = each.beat_since, .has_ended = each.has_ended};
+      each = {.row = row, .beat_since = each.beat_since, .has_lease_expired = each.has_lease_expired};
       continue;
     }
     // Gossip takes a moment to spread the word about a member that has just started. But an unknown member
     // that has been running for longer must have been serving keys on its own.
     if (status == GossipView::Status::absent && row.beat > limits::member_young_beats) each.was_lost = true;
     each.unheard_since = std::min(each.unheard_since, now);
-    if (has_renewed && now >= each.unheard_since + limits::ring_propagation_time) each.lives = true;
+    if (has_renewed && now >= each.unheard_since + limits::ring_propagation_time)
+      each.is_alive_unheard = true;
     if (status == GossipView::Status::absent && !std::exchange(each.is_probed, true))
-      probes_.push_back(row.address);
+      addresses_to_probe_.push_back(row.address);
   }
-  if (watched_.size() != before.size()) last_change_at_ = now;
-  std::erase_if(lost_, [this](const auto& each) { return each.second.beat < beat_; });
+  if (watched_rows_.size() != before.size()) last_change_at_ = now;
+  std::erase_if(lost_members_, [this](const auto& each) { return each.second.beat < beat_; });
 }
 
 void LeaseArbiter::accuse(Instant now) {
   std::set<std::string> with_row, running, doubting;
-  for (const auto& [id, each] : watched_) {
+  for (const auto& [id, each] : watched_rows_) {
     with_row.insert(each.row.address);
-    if (!each.has_ended) running.insert(each.row.address);
+    if (!each.has_lease_expired) running.insert(each.row.address);
     if (each.row.doubts) doubting.insert(each.row.address);
   }
   const bool is_isolated = gossip_view_.isolated_since <= now - limits::member_lease_wait;
-  accused_.clear();
+  accused_addresses_.clear();
   for (const auto& [address, peer] : gossip_view_.peers) {
     if (peer.status > GossipView::Status::suspect || (!peer.should_have_row && !with_row.contains(address)))
       continue;
     const bool is_suspect = peer.status == GossipView::Status::suspect;
     const bool has_died = !running.contains(address) && (is_suspect || now < inconclusive_until_);
     // A suspect that is merely slow still hears from the other members, so it wouldn't have set `doubts`.
-    if (is_isolated || has_died || (is_suspect && doubting.contains(address))) accused_.push_back(address);
+    if (is_isolated || has_died || (is_suspect && doubting.contains(address)))
+      accused_addresses_.push_back(address);
   }
 }
 
 // A doubt starts as soon as a member is suspected, because changes to its keys may have to wait until the
 // doubt has outlasted a lease. That wait is then usually over by the time the keys are taken over.
-void LeaseArbiter::review_doubt(Instant now) {
+void LeaseArbiter::update_doubt(Instant now) {
   // The extra second gives the changes that were held back time to be stored.
   const bool has_lasted = doubt_ && (!doubt_->may_have_served_foreign_keys ||
                                      has_doubted_for(limits::member_lease_wait + limits::store_check));
-  if (has_lasted && !has_rivals() && now >= peers_have_store_until_ && all_agree()) doubt_.reset();
-  for (auto& [id, each] : watched_) {
-    if (!each.lives || each.has_ended) continue;
+  if (has_lasted && !has_rivals() && now >= peers_have_store_until_ && all_agree_on_ring()) doubt_.reset();
+  for (auto& [id, each] : watched_rows_) {
+    if (!each.is_alive_unheard || each.has_lease_expired) continue;
     if (may_serve(each)) begin_doubt(is_rival(each));
     each.was_lost = false;
   }
@@ -361,7 +370,7 @@ void LeaseArbiter::begin_doubt(bool may_have_served_foreign_keys) {
 // --- results
 
 bool LeaseArbiter::has_doubted_for(Duration time) const {
-  return doubt_ && doubt_->stored_at <= renewed_ - time;
+  return doubt_ && doubt_->stored_at <= renewed_at_ - time;
 }
 
 bool LeaseArbiter::must_delay_changes() const {
@@ -371,7 +380,7 @@ bool LeaseArbiter::must_delay_changes() const {
 
 std::optional<Presence> LeaseArbiter::own_row() const {
   if (renewal_ == Renewal::removed) return std::nullopt;
-  return make_row();
+  return make_own_row();
 }
 
 LeaseArbiter::Permit LeaseArbiter::permit() const {
@@ -380,12 +389,13 @@ LeaseArbiter::Permit LeaseArbiter::permit() const {
   // it from joining.
   if (!gossip_view_.has_joined) permit.confirms_until = never;
   if (renewal_ == Renewal::removed || must_delay_changes()) return permit;
-  permit.confirms_until = renewed_ + limits::member_lease;
+  permit.confirms_until = renewed_at_ + limits::member_lease;
   if (doubt_ || renewal_ == Renewal::in_doubt) return permit;
   if (gossip_view_.isolated_since == never && !has_suspects()) permit.quiet_until = awake_until_;
   // While the store is down, the member keeps serving from its cache as long as gossip gives no reason for
   // doubt.
-  permit.trusts_until = contact_ == Contact::store_down ? permit.quiet_until : permit.confirms_until;
+  permit.trusts_until =
+      store_contact_ == StoreContact::store_down ? permit.quiet_until : permit.confirms_until;
   return permit;
 }
 

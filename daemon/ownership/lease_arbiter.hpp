@@ -51,8 +51,8 @@ class LeaseArbiter {
  public:
   // The store statements of one lease renewal, in the order in which they run.
   struct Round {
-    Presence own;  // this member's row, as it is to be written
-    bool inserts = false;
+    Presence own;                     // this member's row, as it is to be written
+    bool inserts = false;             // the row doesn't exist, so it has to be created
     std::vector<Presence> removes{};  // each row is only removed if its `beat` is unchanged
     bool reads = false;               // whether to read the rows of all members
   };
@@ -104,79 +104,81 @@ class LeaseArbiter {
   [[nodiscard]] Round begin_round(Instant now);
   void end_round(Instant now, const Round&, Renewal, const std::vector<Presence>& rows);
   void on_failure(bool is_store_down);  // false: the store responds, but didn't renew the lease
-  [[nodiscard]] bool is_failing() const { return contact_ != Contact::works; }
-  [[nodiscard]] std::optional<Presence> own_row() const;
+  [[nodiscard]] bool is_failing() const { return store_contact_ != StoreContact::works; }
+  [[nodiscard]] std::optional<Presence> own_row() const;  // nullopt: the store has no row for this member
 
   [[nodiscard]] Permit permit() const;
   [[nodiscard]] Verdict verdict(Instant now) const;
 
  private:
   // The outcome of the latest attempt to renew the lease.
-  enum class Contact : std::uint8_t { works, fails, store_down };
+  enum class StoreContact : std::uint8_t { works, fails, store_down };
   // A member that gossip has given up on. The entry is kept until a round has looked for the member's row.
-  struct Lost {
+  struct LostMember {
     std::int64_t beat = 0;  // the last round that began before the member was lost
     bool is_dead = false;
   };
   // Another member's row. Its lease is timed with this member's clock, starting at the read that first
   // returned the current `beat`.
-  struct Watched {
+  struct WatchedRow {
     Presence row;
     Instant beat_since{};
     Instant unheard_since = never;
-    bool has_ended = false;  // its lease has expired
-    bool lives = false;      // it has renewed its lease while gossip couldn't reach it
-    bool was_lost = false;   // its keys were taken over, although it may be reachable again by now
-    bool is_probed = false;
-    bool is_refusing = false;  // its address refuses connections
+    bool has_lease_expired = false;    // its lease has expired
+    bool is_alive_unheard = false;     // it has renewed its lease while gossip couldn't reach it
+    bool was_lost = false;             // its keys were taken over, although it may be reachable again by now
+    bool is_probed = false;            // its address has been queued for a connection attempt
+    bool refuses_connections = false;  // its address refuses connections
 
     // A firewall can refuse connections too, so a refusal doesn't prove death if there is any sign of life.
-    [[nodiscard]] bool is_dead() const { return is_refusing && !lives && !row.doubts; }
+    [[nodiscard]] bool is_dead() const { return refuses_connections && !is_alive_unheard && !row.doubts; }
   };
+  // This member's own suspicion that some key has two owners.
   struct Doubt {
-    Instant stored_at = never;
+    Instant stored_at = never;  // when this member's row was first stored with `doubts` set
     bool may_have_served_foreign_keys =
         false;  // this member may have served another member's keys, so its changes must wait
   };
 
   [[nodiscard]] GossipView::Status status_of(const Presence&) const;
-  [[nodiscard]] bool may_serve(const Watched&) const;
-  [[nodiscard]] bool is_rival(const Watched&) const;  // whether it and this member may serve the same key
+  [[nodiscard]] bool may_serve(const WatchedRow&) const;  // whether that member may still be serving keys
+  [[nodiscard]] bool is_rival(const WatchedRow&) const;   // whether it and this member may serve the same key
   [[nodiscard]] bool has_suspects() const;
   [[nodiscard]] bool has_rivals() const;
-  [[nodiscard]] bool is_removable(const Watched&) const;
+  [[nodiscard]] bool is_removable(const WatchedRow&) const;
   [[nodiscard]] bool has_doubted_for(Duration) const;
   [[nodiscard]] bool must_delay_changes() const;
-  [[nodiscard]] bool pauses_reads(Instant now) const;
-  [[nodiscard]] bool wants_rows(Instant now) const;
-  [[nodiscard]] bool all_agree() const;  // whether all serving members have settled on the same ring
-  [[nodiscard]] Presence make_row() const;
-  void count_votes();  // decides whether this member is on the losing side of a partition
-  void watch(Instant now, const std::vector<Presence>& rows);  // updates `watched_`
-  void accuse(Instant now);                                    // finds the members for take_accused()
-  void review_doubt(Instant now);
+  [[nodiscard]] bool should_pause_reads(Instant now) const;
+  [[nodiscard]] bool should_read_rows(Instant now) const;
+  [[nodiscard]] bool all_agree_on_ring() const;  // whether all serving members have settled on the same ring
+  [[nodiscard]] Presence make_own_row() const;
+  void find_winning_side();  // decides whether this member is on the losing side of a partition
+  void update_watched_rows(Instant now, const std::vector<Presence>& rows);  // updates `watched_rows_`
+  void accuse(Instant now);  // finds the members for take_accused()
+  void update_doubt(Instant now);
   void begin_doubt(bool may_have_served_foreign_keys);
 
   const std::string id_;
   GossipView gossip_view_;
   Instant awake_until_{};  // extended by on_gossip(), unless the process has stalled
+  // Until when on_inconclusive() and on_peer_has_store() have an effect.
   Instant inconclusive_until_{}, peers_have_store_until_{};
-  std::map<std::string, Lost> lost_;        // by address
-  std::map<std::string, Watched> watched_;  // by id; empty while the cluster is healthy
-  Instant read_at_{};                       // the start of the round that last read `watched_`
-  Instant last_change_at_{};                // when gossip or a row last changed, not counting a row's `beat`
-  std::vector<std::string> probes_, accused_;
+  std::map<std::string, LostMember> lost_members_;  // by address
+  std::map<std::string, WatchedRow> watched_rows_;  // by id; empty while the cluster is healthy
+  Instant read_at_{};                               // the start of the round that last read `watched_rows_`
+  Instant last_change_at_{};  // when gossip or a row last changed, not counting a row's `beat`
+  std::vector<std::string> addresses_to_probe_, accused_addresses_;
   std::string outvoted_by_;  // as in Verdict
 
-  std::int64_t beat_ = 0, epoch_ = 0;
+  std::int64_t beat_ = 0, epoch_ = 0;  // the number of rounds begun, and Permit::epoch
   bool awaits_lease_ = true;
-  bool is_urgent_ = true;  // the next round is due immediately
-  Instant began_{};        // the start of the latest round
-  Contact contact_ = Contact::works;
+  bool is_urgent_ = true;     // the next round is due immediately
+  Instant round_began_at_{};  // the start of the latest round
+  StoreContact store_contact_ = StoreContact::works;
   Renewal renewal_ = Renewal::removed;  // the latest result; `removed` before the first renewal
-  // `renewed_` is when the latest renewal began. `held_since_` is the time since which the lease has been
+  // `renewed_at_` is when the latest renewal began. `held_since_` is the time since which the lease has been
   // held without a gap.
-  Instant renewed_{}, held_since_ = never;
+  Instant renewed_at_{}, held_since_ = never;
   std::optional<Doubt> doubt_;
 };
 

@@ -28,6 +28,7 @@ struct Load {
 
 inline constexpr std::uint32_t no_bound = UINT32_MAX;
 
+// The member to offer a request to.
 struct Choice {
   MemberId member;
   std::uint32_t bound = no_bound;  // the member takes the request only while its load is below this
@@ -43,8 +44,8 @@ class Loads {
     std::span<const std::string> refused;  // addresses of the members that have refused the request, in order
   };
 
-  void report(std::string_view address, Load);
-  void keep_only(const ring::Snapshot&);  // forgets the members that are not in the ring
+  void report(std::string_view address, Load);  // records the load that a member has reported
+  void keep_only(const ring::Snapshot&);        // forgets the members that are not in the ring
 
   // Chooses the member for a new key or session, or returns nullopt if this node should keep it. If
   // `may_keep` is false, another member is chosen as long as the ring has one that hasn't refused, up to the
@@ -61,7 +62,7 @@ class Loads {
  private:
   [[nodiscard]] std::optional<Load> load_of(const Question&, const ring::Server&) const;
 
-  boost::unordered_flat_map<std::string, Load, TextHash, std::equal_to<>> by_address_;
+  boost::unordered_flat_map<std::string, Load, TextHash, std::equal_to<>> loads_by_address_;
 };
 
 }  // namespace ringside::ownership

@@ -13,27 +13,27 @@ namespace ringside::ownership {
 
 static_assert(sizeof(Pin) == 24 && Millis(limits::pin_max).count() <= UINT32_MAX);
 
-Instant Pin::end() const {
+Instant Pin::expires_at() const {
   if (basis_ == Basis::hinted) return at_ + limits::pin_idle;
-  return basis_ == Basis::here && open_ == 0 ? at_ + Millis(limit_) : never;
+  return basis_ == Basis::here && open_ == 0 ? at_ + Millis(idle_or_bound_) : never;
 }
 
 Holder Pin::holder(Instant now) const {
-  if (basis_ == Basis::none || now >= end()) return {};
+  if (basis_ == Basis::none || now >= expires_at()) return {};
   return basis_ == Basis::here
              ? Holder{.here = true, .is_provisional = !is_accepted_, .is_unannounced = is_unannounced_}
              : Holder{false, member_, basis_ == Basis::hinted};
 }
 
 void Pin::touch(Instant now) {
-  if (basis_ == Basis::hinted && now < end()) at_ = std::max(at_, now);
+  if (basis_ == Basis::hinted && now < expires_at()) at_ = std::max(at_, now);
 }
 
 void Pin::assign(Basis basis, std::string_view member, Instant now) {
   basis_ = basis;
   if (member_.get() != member) member_ = std::string(member);
   at_ = now;
-  limit_ = 0;
+  idle_or_bound_ = 0;
   is_accepted_ = false;
 }
 
@@ -49,12 +49,12 @@ void Pin::leave(std::optional<Millis> idle, Instant now) {
   --open_;
   if (!idle || basis_ != Basis::here) return;
   at_ = std::max(at_, now);
-  limit_ = std::max(limit_, static_cast<std::uint32_t>(idle->count()));
-  if (limit_ > 0) accept();  // the pin may have been given up and recreated during the request
+  idle_or_bound_ = std::max(idle_or_bound_, static_cast<std::uint32_t>(idle->count()));
+  if (idle_or_bound_ > 0) accept();  // the pin may have been given up and recreated during the request
 }
 
 void Pin::await(Instant until) {
-  if (basis_ == Basis::here) at_ = std::max<Instant>(at_, until - Millis(limit_));
+  if (basis_ == Basis::here) at_ = std::max<Instant>(at_, until - Millis(idle_or_bound_));
 }
 
 void Pin::give_up() {
@@ -79,7 +79,7 @@ void Pin::record(std::string_view member, Instant now) {
 
 void Pin::grant(std::string_view member, std::uint32_t bound, Instant now) {
   assign(Basis::granted, member, now);
-  limit_ = bound;
+  idle_or_bound_ = bound;
 }
 
 bool Pin::begin_grant(std::string_view member) {
@@ -95,7 +95,8 @@ void Pin::end_grant(std::string_view member, GrantEnd end, Instant now) {
   --grants_;
   if (!is_registration() || member_.get() != member) return;
   if (end == GrantEnd::unknown) assign(Basis::granted, member, now + limits::lost_grant_time);
-  if (end == GrantEnd::not_sent && limit_ != 0) forget(member, now);  // no grant has reached the member
+  if (end == GrantEnd::not_sent && idle_or_bound_ != 0)
+    forget(member, now);  // no grant has reached the member
   if (end == GrantEnd::accepted && at_ <= now) record(member, now);
   if (end == GrantEnd::provisional) assign(Basis::granted, member, std::max(at_, now));
 }
@@ -104,38 +105,38 @@ void Pin::confirm(std::string_view member, Instant asked) {
   if (basis_ == Basis::granted && member_.get() == member && at_ <= asked) record(member, asked);
 }
 
-bool Pin::outlasts(const ClaimRound& round) const {
+bool Pin::survives_round(const ClaimRound& round) const {
   return is_registration() &&
          (at_ >= round.began || grants_ > 0 || std::ranges::count(round.silent, member_.get()) > 0);
 }
 
 Pin::Verdict Pin::claim(const HeldBy& claim, const ClaimRound& round, Instant now) {
   const bool is_here = basis_ == Basis::here;
-  if ((outlasts(round) && member_.get() != claim.member) || (is_here && !claim.outranks_owner))
+  if ((survives_round(round) && member_.get() != claim.member) || (is_here && !claim.outranks_owner))
     return Verdict::loses;
   record(claim.member, now);
   return is_here ? Verdict::displaces_this_node : Verdict::wins;
 }
 
 void Pin::end_round(const ClaimRound& round) {
-  if (is_registration() && !outlasts(round)) basis_ = Basis::none;
+  if (is_registration() && !survives_round(round)) basis_ = Basis::none;
 }
 
 // --- the table
 
-Pins::Record& Pins::create(std::string_view key) {
+Pins::Record& Pins::create_record(std::string_view key) {
   auto* const record = new (::operator new(sizeof(Record) + key.size())) Record();
   record->size = key.copy(reinterpret_cast<char*>(record + 1), key.size());
   return *record;
 }
 
-void Pins::destroy(Record* record) {
+void Pins::destroy_record(Record* record) {
   record->~Record();
   ::operator delete(record);
 }
 
 Pins::~Pins() {
-  records_.clear_and_dispose(destroy);
+  records_.clear_and_dispose(destroy_record);
 }
 
 Holder Pins::holder(std::string_view key, PinUse use, Instant now) {
@@ -148,55 +149,55 @@ Holder Pins::holder(std::string_view key, PinUse use, Instant now) {
 void Pins::use(std::string_view key, Instant now, const std::function<void(Pin&)>& change) {
   auto found = records_.lower_bound(key);
   if (found == records_.end() || found->key() != key) {
-    found = records_.insert_before(found, create(key));
-    ++slices_[ring::slice_of(ring::fingerprint32(key))];
+    found = records_.insert_before(found, create_record(key));
+    ++records_per_slice_[ring::slice_of(ring::fingerprint32(key))];
   }
-  apply(*found, now, change);
+  change_pin(*found, now, change);
 }
 
 bool Pins::scan(std::string& cursor, std::size_t count, Instant now, const Visit& visit) {
   auto next = records_.upper_bound(std::string_view(cursor));
   for (; count > 0 && next != records_.end(); --count) {
     cursor = next->key();
-    apply(*next++, now, [&](Pin& pin) { visit(cursor, pin); });
+    change_pin(*next++, now, [&](Pin& pin) { visit(cursor, pin); });
   }
   return next != records_.end();
 }
 
 // `sign` is 1, or -1 as an unsigned number.
-void Pins::count(const Record& record, std::size_t sign) {
+void Pins::add_to_counts(const Record& record, std::size_t sign) {
   const Pin::Basis basis = record.pin.basis_;
-  const std::size_t places = sign * (1 + (record.size - 1) / limits::placed_key_bytes);
+  const std::size_t weight = sign * (1 + (record.size - 1) / limits::placed_key_bytes);
   if (basis == Pin::Basis::here) counts_.held += sign;
-  if (basis == Pin::Basis::granted) counts_.granted += places;
+  if (basis == Pin::Basis::granted) counts_.granted += weight;
   if (basis == Pin::Basis::hinted)
     counts_.hints += sign;
   else if (basis != Pin::Basis::none)
-    counts_.placed += places;
+    counts_.placed += weight;
 }
 
-void Pins::apply(Record& record, Instant now, const std::function<void(Pin&)>& change) {
+void Pins::change_pin(Record& record, Instant now, const std::function<void(Pin&)>& change) {
   Pin& pin = record.pin;
   const bool was_granted = pin.basis_ == Pin::Basis::granted;
-  count(record, SIZE_MAX);
-  if (now >= pin.end()) pin.basis_ = Pin::Basis::none;
+  add_to_counts(record, SIZE_MAX);
+  if (now >= pin.expires_at()) pin.basis_ = Pin::Basis::none;
   change(pin);
-  if (now >= pin.end() || (pin.basis_ == Pin::Basis::hinted && counts_.hints >= limits::holder_hints))
+  if (now >= pin.expires_at() || (pin.basis_ == Pin::Basis::hinted && counts_.hints >= limits::holder_hints))
     pin.basis_ = Pin::Basis::none;
-  count(record, 1);
+  add_to_counts(record, 1);
 
   if (pin.basis_ == Pin::Basis::none && pin.open_ == 0 && pin.grants_ == 0) {
     timers_.cancel(record);
     const ring::Slice slice = ring::slice_of(ring::fingerprint32(record.key()));
-    if (--slices_[slice] == 0) slices_.erase(slice);
-    records_.erase_and_dispose(records_.iterator_to(record), destroy);
+    if (--records_per_slice_[slice] == 0) records_per_slice_.erase(slice);
+    records_.erase_and_dispose(records_.iterator_to(record), destroy_record);
     return;
   }
   // Using the key doesn't reschedule the timer. Instead, the timer fires early and is then set again.
   const bool is_granted = pin.basis_ == Pin::Basis::granted;
   const Instant due = is_granted              ? now + limits::grant_check_period
                       : pin.is_registration() ? now + limits::holder_check_period
-                                              : pin.end();
+                                              : pin.expires_at();
   if (was_granted && !is_granted) timers_.cancel(record);  // saves a check for most new keys
   if (due < (record.queued() ? record.at() : never)) timers_.set(record, due);
 }
@@ -205,7 +206,7 @@ bool Pins::fire(Instant now) {
   auto* const record = static_cast<Record*>(timers_.pop_due(now));
   if (record == nullptr) return false;
   if (record->pin.is_registration()) unchecked_[record->pin.member_].emplace_back(record->key());
-  apply(*record, now, [](Pin&) {});
+  change_pin(*record, now, [](Pin&) {});
   return true;
 }
 
@@ -216,7 +217,7 @@ void Pins::take_unchecked(ByMember& all) {
 
 ring::Slices Pins::slices() const {
   ring::Slices all;
-  for (const auto& [slice, records] : slices_) all.set(static_cast<std::size_t>(slice));
+  for (const auto& [slice, records] : records_per_slice_) all.set(static_cast<std::size_t>(slice));
   return all;
 }
 

@@ -57,7 +57,7 @@ struct ClaimRound {
 // when the question was sent, so it never overrides a newer registration.
 class Pin {
  public:
-  [[nodiscard]] Holder holder(Instant now) const;
+  [[nodiscard]] Holder holder(Instant now) const;  // where the key is pinned at this time
   // Whether this node's app is handling a request for the key.
   [[nodiscard]] bool is_open() const { return open_ > 0; }
   void touch(Instant now);  // renews a hint when a request for the key passes through this node
@@ -67,7 +67,7 @@ class Pin {
   // Call when a request is passed to this node's app. The pin can't expire until leave() is called.
   void enter(PinUse, Instant now);
   void accept() { is_accepted_ = true; }  // the app has accepted an open request, other than a PinUse::visit
-  void set_unannounced(bool is) { is_unannounced_ = is; }  // the key's owner hasn't recorded the pin
+  void set_unannounced(bool value) { is_unannounced_ = value; }  // the key's owner hasn't recorded the pin
   // Restarts the idle timeout, which is the longest `idle` passed so far (at most limits::pin_max). Pass
   // nullopt for a request that was rejected or is a PinUse::visit, so that it doesn't renew the pin.
   void leave(std::optional<Millis> idle, Instant now);
@@ -90,7 +90,9 @@ class Pin {
   void grant(std::string_view member, std::uint32_t bound, Instant now);
   // The load at which the member should refuse the request, sent with each grant. There is no bound once a
   // grant has ended without a response.
-  [[nodiscard]] std::uint32_t grant_bound() const { return limit_ == 0 ? UINT32_MAX : limit_; }
+  [[nodiscard]] std::uint32_t grant_bound() const {
+    return idle_or_bound_ == 0 ? UINT32_MAX : idle_or_bound_;
+  }
   // Returns whether an attempt sent to `member` now would be a grant. If so, end_grant() must follow.
   [[nodiscard]] bool begin_grant(std::string_view member);
   // `provisional`: the member has taken the grant, but its app may not have accepted the request.
@@ -116,20 +118,21 @@ class Pin {
     granted,  // `member_` was assigned the pin, but may not know yet, or its pin may be provisional
   };
 
-  [[nodiscard]] Instant end() const;  // when the current basis expires; never: it doesn't
+  [[nodiscard]] Instant expires_at() const;  // when the current basis expires; never: it doesn't
   [[nodiscard]] bool is_registration() const { return basis_ >= Basis::claimed; }
-  [[nodiscard]] bool outlasts(const ClaimRound&) const;
-  void assign(Basis, std::string_view member, Instant now);
+  // Whether the registration stays valid even if its member doesn't claim the key in this round.
+  [[nodiscard]] bool survives_round(const ClaimRound&) const;
+  void assign(Basis, std::string_view member, Instant now);  // replaces what is known about the pin
 
   // A member may have hundreds of thousands of pins, so the fields are packed into 24 bytes.
   boost::flyweight<std::string> member_;
   // For a registration, the time it was made, so that replies to older questions can be ignored. Otherwise,
   // the time of the last use.
   Instant at_{};
-  std::uint32_t limit_ = 0;       // `here`: the idle timeout in ms; `granted`: the load bound, or 0
-  std::uint32_t open_ : 19 = 0;   // requests for the key now at this node's app, of any PinUse
-  std::uint32_t grants_ : 8 = 0;  // grants in flight
-  bool is_accepted_ : 1 = false;  // `here`: the pin is not provisional
+  std::uint32_t idle_or_bound_ = 0;  // `here`: the idle timeout in ms; `granted`: the load bound, or 0
+  std::uint32_t open_ : 19 = 0;      // requests for the key now at this node's app, of any PinUse
+  std::uint32_t grants_ : 8 = 0;     // grants in flight
+  bool is_accepted_ : 1 = false;     // `here`: the pin is not provisional
   bool is_unannounced_ : 1 = false;
   Basis basis_ : 3 = Basis::none;
 };
@@ -178,19 +181,20 @@ class Pins {
     using type = std::string_view;
     type operator()(const Record& record) const { return record.key(); }
   };
-  static Record& create(std::string_view key);
-  static void destroy(Record*);
+  static Record& create_record(std::string_view key);
+  static void destroy_record(Record*);
 
-  void apply(Record&, Instant now, const std::function<void(Pin&)>& change);
-  void count(const Record&, std::size_t sign);
+  void change_pin(Record&, Instant now, const std::function<void(Pin&)>& change);
+  // `sign` is 1 to add the record, or SIZE_MAX to subtract it.
+  void add_to_counts(const Record&, std::size_t sign);
 
   // Owns the records. Unlike a hash table, a tree grows without pausing to rehash, and lets a scan resume
   // where it stopped.
   boost::intrusive::set<Record, boost::intrusive::key_of_value<KeyOf>> records_;
   DeadlineQueue timers_;
-  ByMember unchecked_;
-  boost::unordered_flat_map<ring::Slice, std::size_t>
-      slices_;  // the number of records in each nonempty slice
+  ByMember unchecked_;  // registered keys that their pin holder must be asked about
+  // The number of records in each nonempty slice.
+  boost::unordered_flat_map<ring::Slice, std::size_t> records_per_slice_;
   Counts counts_;
 };
 

@@ -28,7 +28,8 @@ Layout without_member(Layout layout, std::string_view address) {
 
 void Takeover::on_cluster(Instant now, Cluster cluster) {
   Cluster before = std::exchange(cluster_, std::move(cluster));
-  while (!past_.empty() && now - past_.front().replaced > cluster_.max_wait) past_.pop_front();
+  while (!past_layouts_.empty() && now - past_layouts_.front().replaced_at > cluster_.max_wait)
+    past_layouts_.pop_front();
   bool has_lost_report = false;
   for (auto at = members_.begin(); at != members_.end();) {
     const bool is_gone = !cluster_.peers.contains(at->first);
@@ -42,23 +43,23 @@ void Takeover::on_cluster(Instant now, Cluster cluster) {
     for (auto& [address, member] : members_) abandon_keys(member);
     members_.clear();
     is_first_round_ = true;
-    awaited_.former = {without_member(cluster_.layout, cluster_.self)};
+    awaited_reports_.former = {without_member(cluster_.layout, cluster_.self)};
     // Other members may have joined at the same time, and mistake this node for the former owner of keys that
     // it never had.
-    past_ = {{Layout(), now, false}};
+    past_layouts_ = {{Layout(), now, false}};
     begin_round(now);
   } else {
     const bool has_changed = before.layout != cluster_.layout;
     const bool has_refuted = before.refutations != cluster_.refutations;
     // If this node was alone, the members that now find it may have been serving all of its keys, for example
     // while it restarted.
-    if (has_refuted || before.peers.empty()) returns_until_ = now + limits::return_time;
+    if (has_refuted || before.peers.empty()) rejoin_window_until_ = now + limits::return_time;
     const auto is_new = [&before](const auto& peer) { return !before.peers.contains(peer.first); };
     const bool has_new_peer = std::ranges::any_of(cluster_.peers, is_new);
-    const bool returns = has_refuted || (has_new_peer && now < returns_until_);
-    if (has_changed) note_change(now, std::move(before.layout));
-    if (returns) await_layout(without_member(cluster_.layout, cluster_.self));
-    if (has_changed || returns) begin_round(now);
+    const bool has_rejoined = has_refuted || (has_new_peer && now < rejoin_window_until_);
+    if (has_changed) record_layout_change(now, std::move(before.layout));
+    if (has_rejoined) await_layout(without_member(cluster_.layout, cluster_.self));
+    if (has_changed || has_rejoined) begin_round(now);
     // A member that enters the ring may come from a different ring, in which it owned some of this node's
     // keys.
     for (const auto& peer : cluster_.peers)
@@ -68,24 +69,24 @@ void Takeover::on_cluster(Instant now, Cluster cluster) {
   on_time(now);
 }
 
-void Takeover::note_change(Instant now, Layout before) {
+void Takeover::record_layout_change(Instant now, Layout before) {
   for (auto& [address, member] : members_)
-    if (!member.is_asked()) member.way = 0;  // the link may work again, and the relay may be leaving
-  if (past_.size() == limits::past_rings) {
-    past_.pop_front();
-    past_.front() = {Layout(), past_.front().replaced, false};
+    if (!member.has_more_to_ask()) member.way = 0;  // the link may work again, and the relay may be leaving
+  if (past_layouts_.size() == limits::past_rings) {
+    past_layouts_.pop_front();
+    past_layouts_.front() = {Layout(), past_layouts_.front().replaced_at, false};
   }
-  past_.push_back({before, now, awaited_.former.empty()});
+  past_layouts_.push_back({before, now, awaited_reports_.former.empty()});
   await_layout(std::move(before));
 }
 
 void Takeover::await_layout(Layout former) {
-  if (awaited_.former.size() == limits::past_rings) awaited_.former = {Layout()};
-  awaited_.former.push_back(std::move(former));
+  if (awaited_reports_.former.size() == limits::past_rings) awaited_reports_.former = {Layout()};
+  awaited_reports_.former.push_back(std::move(former));
 }
 
 void Takeover::ask_again(Instant now) {
-  if (awaited_.former.empty()) awaited_.former = {cluster_.layout};
+  if (awaited_reports_.former.empty()) awaited_reports_.former = {cluster_.layout};
   begin_round(now);
   on_time(now);
 }
@@ -100,10 +101,10 @@ void Takeover::begin_round(Instant now) {
       want_report(now, address, member.is_only_for_pins);
       member.silent_since = since;
     }
-  const auto ours = ring::ranges_at(*cluster_.layout.ring, cluster_.self);
+  const auto our_ranges = ring::ranges_at(*cluster_.layout.ring, cluster_.self);
   std::set<std::string> owners;
-  for (const Layout& layout : awaited_.former) owners.merge(owners_in(layout, ours));
-  if (is_first_round_ || cluster_.layout.ring->servers().empty()) owners.merge(owners_in({}, ours));
+  for (const Layout& layout : awaited_reports_.former) owners.merge(owners_in(layout, our_ranges));
+  if (is_first_round_ || cluster_.layout.ring->servers().empty()) owners.merge(owners_in({}, our_ranges));
   owners.erase(cluster_.self);
   for (const std::string& address : owners) want_report(now, address);
   if (!std::ranges::all_of(owners, [this](const auto& address) { return cluster_.peers.contains(address); }))
@@ -127,9 +128,9 @@ std::set<std::string> Takeover::owners_in(const Layout& layout, std::span<const 
 // that are draining, and those that owned the keys before it.
 void Takeover::ask_on_behalf_of_gone_members(Instant now) {
   auto gained = ring::ranges_at(*cluster_.layout.ring, cluster_.self);
-  if (awaited_.former.size() == 1)
-    gained = ring::difference(gained, ring::ranges_at(*awaited_.former.front().ring, cluster_.self));
-  for (const Past& past : past_)
+  if (awaited_reports_.former.size() == 1)
+    gained = ring::difference(gained, ring::ranges_at(*awaited_reports_.former.front().ring, cluster_.self));
+  for (const PastLayout& past : past_layouts_)
     for (const std::string& address : owners_in(past.layout, gained)) want_report(now, address);
   for (const auto& [address, peer] : cluster_.peers)
     if (peer.has_left || cluster_.has_longer_turns) want_report(now, address);
@@ -147,7 +148,7 @@ void Takeover::want_report(Instant now, const std::string& address, bool is_only
     return;
   }
   member.is_only_for_pins = is_only_for_pins;
-  if (!member.is_asked()) member.silent_since = now;
+  if (!member.has_more_to_ask()) member.silent_since = now;
   member.report = Member::Report::wanted;
   member.after.clear();
   member.others.clear();
@@ -161,7 +162,7 @@ void Takeover::end_round() {
     if (member.report == Member::Report::wanted)
       claims_.all.push_back({.member = cluster_.peers.at(address).name, .keys = {}, .has_answered = false});
   actions_.emplace_back(std::exchange(claims_, {}));
-  awaited_ = {};
+  awaited_reports_ = {};
   is_first_round_ = false;
 }
 
@@ -170,12 +171,12 @@ void Takeover::end_round() {
 // Returns the member if the answer should be used, and otherwise null. If a discarded question fails, the
 // current question is treated as failed too if it took the same path (direct or relayed). This is needed
 // because new rounds may start faster than a question can time out.
-Takeover::Member* Takeover::take_answer(Instant now, const Call& call, bool has_answer, bool is_valid) {
+Takeover::Member* Takeover::accept_answer(Instant now, const Call& call, bool has_answer, bool is_valid) {
   const auto at = members_.find(call.to);
   if (at == members_.end()) return nullptr;
   Member& member = at->second;
-  const bool shows_broken_way = !has_answer && member.call != 0 && member.way == call.way;
-  if (member.call != call.number && !shows_broken_way) return nullptr;
+  const bool shows_broken_path = !has_answer && member.call != 0 && member.way == call.way;
+  if (member.call != call.number && !shows_broken_path) return nullptr;
   member.call = 0;
   if (!has_answer) ++member.way;
   if (!is_valid) {
@@ -189,12 +190,12 @@ Takeover::Member* Takeover::take_answer(Instant now, const Call& call, bool has_
 
 void Takeover::on_report(Instant now, const Call& call, std::optional<HeldAnswer> answer) {
   Member* const member =
-      take_answer(now, call, answer.has_value(), answer && answer->ring == cluster_.layout.digest());
+      accept_answer(now, call, answer.has_value(), answer && answer->ring == cluster_.layout.digest());
   if (member == nullptr) return on_time(now);
   for (const std::string& key : answer->in_use)
     if (member->keys.insert(key).second) actions_.emplace_back(Await{key, call.to});
   // The member was overdue, so its claims need a new round.
-  if (awaited_.former.empty()) return ask_again(now);
+  if (awaited_reports_.former.empty()) return ask_again(now);
 
   member->after = next_page(*answer);
   if (member->after.empty()) member->report = Member::Report::given;
@@ -208,11 +209,11 @@ void Takeover::on_report(Instant now, const Call& call, std::optional<HeldAnswer
 }
 
 void Takeover::on_releases(Instant now, const Call& call, std::optional<ReleaseAnswer> answer) {
-  if (Member* const member = take_answer(now, call, answer.has_value(), answer.has_value())) {
+  if (Member* const member = accept_answer(now, call, answer.has_value(), answer.has_value())) {
     member->received.clear();
     for (const Release& each : answer->releases) {
       member->received.push_back(each.key);
-      release(*member, each);
+      release_key(*member, each);
     }
     // The member has restarted, or believes that this node is dead.
     if (!answer->has_more) abandon_keys(*member);
@@ -226,7 +227,7 @@ void Takeover::on_in_use(Instant now, const std::string& owner, const std::strin
   if (!cluster_.peers.contains(owner)) return;
   Member& member = members_[owner];
   if (member.is_overdue) return;
-  if (!member.is_asked()) member.silent_since = now;
+  if (!member.has_more_to_ask()) member.silent_since = now;
   if (member.report != Member::Report::wanted) member.call = 0;
   std::erase(member.received, key);
   if (member.keys.insert(key).second) actions_.emplace_back(Await{key, owner});
@@ -235,17 +236,17 @@ void Takeover::on_in_use(Instant now, const std::string& owner, const std::strin
 
 // After a network partition, two members may be using the same key. It is only released once both have
 // finished.
-void Takeover::release(Member& member, Release released) {
+void Takeover::release_key(Member& member, Release released) {
   if (member.keys.erase(released.key) == 0) return;
-  if (released.needs_fence) to_fence_.insert(released.key);
+  if (released.needs_fence) keys_to_fence_.insert(released.key);
   for (const auto& [address, other] : members_)
     if (other.keys.contains(released.key)) return void(actions_.emplace_back(Await{released.key, address}));
-  released.needs_fence = to_fence_.erase(released.key) > 0;
+  released.needs_fence = keys_to_fence_.erase(released.key) > 0;
   actions_.emplace_back(std::move(released));
 }
 
 void Takeover::abandon_keys(Member& member) {
-  while (!member.keys.empty()) release(member, {*member.keys.begin(), true});
+  while (!member.keys.empty()) release_key(member, {*member.keys.begin(), true});
 }
 
 // --- questions
@@ -253,29 +254,29 @@ void Takeover::abandon_keys(Member& member) {
 void Takeover::on_time(Instant now) {
   if (!cluster_.has_joined) return;
   for (auto& [address, member] : members_) {
-    if (!member.is_asked()) continue;
+    if (!member.has_more_to_ask()) continue;
     if (now >= member.silent_since + cluster_.max_wait && !std::exchange(member.is_overdue, true)) {
       actions_.emplace_back(Overdue{cluster_.peers.at(address).name});
       abandon_keys(member);
       member.report = Member::Report::not_needed;
       want_report(now, address);
     }
-    if (member.call == 0 && now >= member.ask_at) ask(address, member);
+    if (member.call == 0 && now >= member.ask_at) send_question(address, member);
   }
-  if (awaited_.former.empty()) return;
+  if (awaited_reports_.former.empty()) return;
   const auto first =
       std::ranges::find_if(members_, [](const auto& each) { return each.second.blocks_round(); });
   if (first == members_.end()) return end_round();
   update_reported();
   const bool stands_in = stands_in_before(*cluster_.layout.ring, first->first, cluster_.self);
-  awaited_.stand_in_name = stands_in ? cluster_.peers.at(first->first).name : "";
-  awaited_.stand_in_address = stands_in ? first->first : "";
+  awaited_reports_.stand_in_name = stands_in ? cluster_.peers.at(first->first).name : "";
+  awaited_reports_.stand_in_address = stands_in ? first->first : "";
 }
 
 // Returns a member to relay the question through, a different one for each `attempt`, or an empty string if
 // there is none. Members that couldn't be reached directly are tried last, because each failure takes
 // seconds.
-std::string Takeover::relay_to(const std::string& address, std::size_t attempt) const {
+std::string Takeover::choose_relay(const std::string& address, std::size_t attempt) const {
   std::vector<std::string> others;
   for (const bool has_failed : {false, true})
     for (const auto& [other, peer] : cluster_.peers) {
@@ -287,13 +288,13 @@ std::string Takeover::relay_to(const std::string& address, std::size_t attempt) 
 }
 
 // After each failure, switches between asking directly and asking through a relay.
-void Takeover::ask(const std::string& address, Member& member) {
-  Call call{.to = address, .number = member.call = ++last_call_, .way = member.way};
-  if (member.way % 2 == 1) call.via = relay_to(address, member.way / 2);
+void Takeover::send_question(const std::string& address, Member& member) {
+  Call call{.to = address, .number = member.call = ++last_call_number_, .way = member.way};
+  if (member.way % 2 == 1) call.via = choose_relay(address, member.way / 2);
   if (member.report != Member::Report::wanted)
     return void(actions_.emplace_back(AskForReleases{call, member.received}));
-  const bool is_known = !awaited_.former.empty() && awaited_.former.front().ring;
-  const std::uint32_t since = is_known ? awaited_.former.front().digest() : 0;
+  const bool is_known = !awaited_reports_.former.empty() && awaited_reports_.former.front().ring;
+  const std::uint32_t since = is_known ? awaited_reports_.former.front().digest() : 0;
   actions_.emplace_back(AskForReport{call, {cluster_.layout.digest(), since, cluster_.self}, member.after});
 }
 
@@ -308,13 +309,13 @@ bool Takeover::has_reported(const std::string& address, std::set<std::string>& s
 // In the first round, no report counts until all draining members have reported. This node's previous process
 // may have been waiting for their releases, and no other member would know about that.
 void Takeover::update_reported() {
-  awaited_.reported.clear();
+  awaited_reports_.reported.clear();
   const auto may_have_any_key = [this](const auto& each) {
     return each.second.blocks_round() && is_first_round_ && cluster_.peers.at(each.first).has_left;
   };
   if (std::ranges::any_of(members_, may_have_any_key)) return;
   for (const auto& [address, member] : members_)
-    if (std::set<std::string> seen; has_reported(address, seen)) awaited_.reported.insert(address);
+    if (std::set<std::string> seen; has_reported(address, seen)) awaited_reports_.reported.insert(address);
 }
 
 bool Takeover::has_overdue() const {
@@ -324,7 +325,7 @@ bool Takeover::has_overdue() const {
 Instant Takeover::next_deadline() const {
   Instant next = never;
   for (const auto& [address, member] : members_) {
-    if (!cluster_.has_joined || !member.is_asked()) continue;
+    if (!cluster_.has_joined || !member.has_more_to_ask()) continue;
     if (member.call == 0) next = std::min(next, member.ask_at);
     if (!member.is_overdue) next = std::min(next, member.silent_since + cluster_.max_wait);
   }
@@ -336,10 +337,10 @@ Instant Takeover::next_deadline() const {
 std::vector<std::string> Takeover::others_for(const std::string& owner, std::uint32_t since) const {
   if (!cluster_.layout.ring) return {};
   std::set<std::string> others;
-  const auto theirs = ring::ranges_at(*cluster_.layout.ring, owner);
-  for (auto past = past_.rbegin();
-       past != past_.rend() && !(past->was_complete && past->layout.digest() == since); ++past)
-    others.merge(owners_in(past->layout, theirs));
+  const auto their_ranges = ring::ranges_at(*cluster_.layout.ring, owner);
+  for (auto past = past_layouts_.rbegin();
+       past != past_layouts_.rend() && !(past->was_complete && past->layout.digest() == since); ++past)
+    others.merge(owners_in(past->layout, their_ranges));
   for (const auto& [address, member] : members_)
     if ((member.report == Member::Report::wanted && !member.is_only_for_pins) || !member.keys.empty())
       others.insert(address);

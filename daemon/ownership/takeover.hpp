@@ -40,6 +40,7 @@ class Takeover {
     std::string name;
     bool has_left = false;  // the member is out of the ring, and may be draining
   };
+  // What this node knows about the cluster.
   struct Cluster {
     Layout layout{};
     std::string self{};                   // this node's address
@@ -98,7 +99,8 @@ class Takeover {
   // --- results. Carry out the actions before requests see a new awaited().
 
   [[nodiscard]] std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
-  [[nodiscard]] const AwaitedReports& awaited() const { return awaited_; }
+  // The reports that keys which have moved here still wait for.
+  [[nodiscard]] const AwaitedReports& awaited() const { return awaited_reports_; }
   [[nodiscard]] bool has_peer(const std::string& address) const { return cluster_.peers.contains(address); }
   // An overdue member may still change keys, so no row may be cached.
   [[nodiscard]] bool has_overdue() const;
@@ -108,6 +110,7 @@ class Takeover {
   [[nodiscard]] std::vector<std::string> others_for(const std::string& owner, std::uint32_t since) const;
 
  private:
+  // The progress of the handover from one former owner.
   struct Member {
     enum class Report : std::uint8_t { not_needed, wanted, given };
 
@@ -121,49 +124,50 @@ class Takeover {
     // new layout and not by every round, because a broken link causes repeated suspicions, and each
     // refutation starts a round.
     std::size_t way = 0;
-    Instant ask_at{};
+    Instant ask_at{};  // the earliest time for the next question
     Instant silent_since{};
     bool is_overdue = false;
     // Only pinned keys wait for this member's report, and its `others` aren't asked.
     bool is_only_for_pins = false;
 
-    [[nodiscard]] bool is_asked() const {
+    [[nodiscard]] bool has_more_to_ask() const {
       return report == Report::wanted || !keys.empty() || !received.empty();
     }
     [[nodiscard]] bool blocks_round() const { return report == Report::wanted && !is_overdue; }
   };
   // A layout that has been replaced.
-  struct Past {
+  struct PastLayout {
     Layout layout;  // a null ring means unknown, as before this node joined
-    Instant replaced;
+    Instant replaced_at;
     bool was_complete;  // this node had received all reports for this layout
   };
 
-  void note_change(Instant now, Layout before);
-  void await_layout(Layout former);
+  void record_layout_change(Instant now, Layout before);
+  void await_layout(Layout former);  // makes keys wait for the reports of their owners in that layout
   void begin_round(Instant now);
   void end_round();
   void want_report(Instant now, const std::string& address, bool is_only_for_pins = false);
   void ask_on_behalf_of_gone_members(Instant now);
   [[nodiscard]] std::set<std::string> owners_in(const Layout&, std::span<const ring::Range>) const;
-  [[nodiscard]] Member* take_answer(Instant now, const Call&, bool has_answer, bool is_valid);
-  void release(Member&, Release);
-  void abandon_keys(Member&);
-  [[nodiscard]] std::string relay_to(const std::string& address, std::size_t attempt) const;
-  void ask(const std::string& address, Member&);
+  // Ends the call. Returns its member if the answer should be used, and otherwise null.
+  [[nodiscard]] Member* accept_answer(Instant now, const Call&, bool has_answer, bool is_valid);
+  void release_key(Member&, Release);
+  void abandon_keys(Member&);  // stops waiting for the member's releases, and fences those keys
+  [[nodiscard]] std::string choose_relay(const std::string& address, std::size_t attempt) const;
+  void send_question(const std::string& address, Member&);
   [[nodiscard]] bool has_reported(const std::string& address, std::set<std::string>& seen) const;
   void update_reported();
 
   Cluster cluster_;
-  std::deque<Past> past_;  // the oldest first
-  AwaitedReports awaited_;
+  std::deque<PastLayout> past_layouts_;  // the oldest first
+  AwaitedReports awaited_reports_;
   std::map<std::string, Member> members_;  // by address; each is in Cluster::peers
   // Keys that need a fence once the last member using them has released them.
-  std::set<std::string> to_fence_;
+  std::set<std::string> keys_to_fence_;
   Claims claims_{};  // collected in the current round
   bool is_first_round_ = true;
-  Instant returns_until_{};  // a peer that appears before then may have served the keys of this node
-  std::uint64_t last_call_ = 0;
+  Instant rejoin_window_until_{};  // a peer that appears before then may have served the keys of this node
+  std::uint64_t last_call_number_ = 0;
   std::vector<Action> actions_;
 };
 

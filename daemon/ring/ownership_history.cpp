@@ -13,27 +13,27 @@ OwnershipHistory::OwnershipHistory() : pieces_{{last_hash, 0}} {}
 
 // pieces_ and the ranges that `self` owns in the new ring are both sorted by hash, so one pass merges them.
 OwnershipHistory OwnershipHistory::after(const Snapshot& ring, std::string_view self, std::int64_t now,
-                                         std::int64_t seen) const {
+                                         std::int64_t incarnation) const {
   OwnershipHistory next;
   next.pieces_.clear();
-  next.highest_ = std::max({now, seen, highest_});
+  next.latest_time_ = std::max({now, incarnation, latest_time_});
   auto old = pieces_.begin();
-  const auto cover = [&](std::uint32_t last, bool ours) {  // adds pieces up to the hash `last`
+  const auto add_pieces_up_to = [&](std::uint32_t last, bool is_ours) {  // adds pieces up to the hash `last`
     for (;; ++old) {
       const std::uint32_t end = std::min(last, old->last);
-      next.add(end, !ours ? 0 : old->since != 0 ? old->since : next.highest_);
+      next.append_piece(end, !is_ours ? 0 : old->since != 0 ? old->since : next.latest_time_);
       if (last <= old->last) break;
     }
   };
   std::uint64_t covered = 0;  // the first hash that `next` has no piece for yet
   const auto ranges = ranges_at(ring, self);
   for (const Range& range : ranges) {
-    if (range.from > covered) cover(range.from - 1, false);
-    cover(range.to, true);
+    if (range.from > covered) add_pieces_up_to(range.from - 1, false);
+    add_pieces_up_to(range.to, true);
     covered = std::uint64_t{range.to} + 1;
   }
-  if (covered <= last_hash) cover(last_hash, false);
-  next.bound(ranges.size());
+  if (covered <= last_hash) add_pieces_up_to(last_hash, false);
+  next.limit_piece_count(ranges.size());
   return next;
 }
 
@@ -43,7 +43,7 @@ std::int64_t OwnershipHistory::since(std::uint32_t hash) const noexcept {
 
 // Appends a piece that ends at the hash `last`, or extends the previous piece if `since` is the same. Does
 // nothing if pieces_ already reaches `last`, because after() may pass the same end twice.
-void OwnershipHistory::add(std::uint32_t last, std::int64_t since) {
+void OwnershipHistory::append_piece(std::uint32_t last, std::int64_t since) {
   if (!pieces_.empty() && pieces_.back().last >= last) return;
   if (!pieces_.empty() && pieces_.back().since == since)
     pieces_.back().last = last;
@@ -52,7 +52,7 @@ void OwnershipHistory::add(std::uint32_t last, std::int64_t since) {
 }
 
 // Limits memory: if pieces_ is too long, merges adjacent owned pieces and keeps their latest `since`.
-void OwnershipHistory::bound(std::size_t ranges) {
+void OwnershipHistory::limit_piece_count(std::size_t ranges) {
   if (pieces_.size() <= 2 * ranges + 1 + limits::ownership_epochs) return;
   std::vector<Piece> all;
   all.swap(pieces_);

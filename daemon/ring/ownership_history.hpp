@@ -20,11 +20,11 @@ class OwnershipHistory {
   OwnershipHistory();
 
   // Returns the history of the server at address `self` after a change to `ring`. `now` is in milliseconds
-  // since 1970, and must be positive. `seen` is the highest incarnation (a timestamp) of any member. Gained
-  // hashes get the highest `now` or `seen` passed so far, so the times never decrease, even if the clock
-  // steps back.
+  // since 1970, and must be positive. `incarnation` is the highest incarnation (a timestamp) of any member.
+  // Gained hashes get the highest `now` or `incarnation` passed so far, so the times never decrease, even if
+  // the clock steps back.
   [[nodiscard]] OwnershipHistory after(const Snapshot& ring, std::string_view self, std::int64_t now,
-                                       std::int64_t seen) const;
+                                       std::int64_t incarnation) const;
 
   // Since when the server has owned this hash, in milliseconds since 1970; 0: not owned.
   [[nodiscard]] std::int64_t since(std::uint32_t hash) const noexcept;
@@ -35,11 +35,11 @@ class OwnershipHistory {
     std::uint32_t last;  // the piece's last hash, inclusive
     std::int64_t since;  // when this server gained the hashes, in milliseconds since 1970; 0: not owned
   };
-  void add(std::uint32_t last, std::int64_t since);
-  void bound(std::size_t ranges);  // merges pieces if there are far more than `ranges`
+  void append_piece(std::uint32_t last, std::int64_t since);
+  void limit_piece_count(std::size_t ranges);  // merges pieces if there are far more than `ranges`
 
   std::vector<Piece> pieces_;
-  std::int64_t highest_ = 0;  // the highest `now` or `seen` passed to after() so far
+  std::int64_t latest_time_ = 0;  // the highest `now` or `incarnation` passed to after() so far
 };
 
 using OwnershipHistoryPtr = std::shared_ptr<const OwnershipHistory>;

@@ -17,11 +17,11 @@ Points::Points(std::vector<Point> sorted) : points_(std::move(sorted)), count_(p
   points_.insert(points_.end(), padding, {std::numeric_limits<std::uint32_t>::max(), points_.front().server});
 
   const int bits = std::max(1, static_cast<int>(std::bit_width(count_)) - 1);
-  shift_ = static_cast<unsigned>(32 - bits);
-  slices_.resize(std::size_t{1} << bits);
+  slice_shift_ = static_cast<unsigned>(32 - bits);
+  slice_starts_.resize(std::size_t{1} << bits);
   // Counts the points of each slice of the hash space. The prefix sums then give each slice's start index.
-  for (const Point& point : all()) ++slices_[point.hash >> shift_];
-  std::exclusive_scan(slices_.begin(), slices_.end(), slices_.begin(), std::uint32_t{0});
+  for (const Point& point : all()) ++slice_starts_[point.hash >> slice_shift_];
+  std::exclusive_scan(slice_starts_.begin(), slice_starts_.end(), slice_starts_.begin(), std::uint32_t{0});
 }
 
 }  // namespace ringside::ring

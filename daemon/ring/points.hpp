@@ -45,10 +45,12 @@ class Points {
   [[nodiscard]] std::span<const Point> all() const noexcept { return {points_.data(), count_}; }
 
   // The server of the first point at or after the hash, wrapping around. Requires !empty().
-  [[nodiscard]] MemberId owner(std::uint32_t hash) const noexcept { return points_[search(hash)].server; }
+  [[nodiscard]] MemberId owner(std::uint32_t hash) const noexcept {
+    return points_[first_at_or_after(hash)].server;
+  }
   // The index in all() of the point that owns the hash. Requires !empty().
   [[nodiscard]] std::size_t position(std::uint32_t hash) const noexcept {
-    const std::size_t at = search(hash);
+    const std::size_t at = first_at_or_after(hash);
     return at == count_ ? 0 : at;
   }
 
@@ -56,8 +58,8 @@ class Points {
   // The index of the first point at or after the hash; count_ if there is none. Each step counts how many of
   // the next four points are below the hash. Branching on each point instead would make a lookup 50% slower.
   // Sentinel points follow the last point, so reading four points at once never leaves points_.
-  [[nodiscard]] std::size_t search(std::uint32_t hash) const noexcept {
-    std::size_t at = slices_[hash >> shift_];
+  [[nodiscard]] std::size_t first_at_or_after(std::uint32_t hash) const noexcept {
+    std::size_t at = slice_starts_[hash >> slice_shift_];
     for (;;) {
       const Point* next = points_.data() + at;
       std::size_t below = 0;
@@ -70,9 +72,9 @@ class Points {
 
   std::vector<Point> points_;  // count_ sorted points, followed by `padding` sentinel points
   // For each slice (the top bits of a hash), the index of the first point at or after the slice's start.
-  std::vector<std::uint32_t> slices_;
+  std::vector<std::uint32_t> slice_starts_;
   std::size_t count_ = 0;
-  unsigned shift_ = 0;
+  unsigned slice_shift_ = 0;
 };
 
 }  // namespace ringside::ring

@@ -10,21 +10,21 @@
 namespace ringside::ring {
 namespace {
 
-constexpr std::uint32_t nobody = last_hash;
+constexpr std::uint32_t no_owner = last_hash;
 
-struct Arc {
+struct OwnedRange {
   Range range;
   std::uint32_t owner;
 };
 
 // Divides the hash space by owner, in ascending order. A point owns the hashes after its predecessor, up to
 // and including its own. The first point also owns the hashes after the last point.
-std::vector<Arc> arcs(std::span<const Point> points) {
-  std::vector<Arc> result;
-  if (points.empty()) return {{{0, last_hash}, nobody}};
+std::vector<OwnedRange> owned_ranges(std::span<const Point> points) {
+  std::vector<OwnedRange> result;
+  if (points.empty()) return {{{0, last_hash}, no_owner}};
   result.reserve(points.size() + 1);
   std::uint64_t next = 0;
-  const auto up_to = [&](std::uint32_t last, std::uint32_t owner) {
+  const auto extend_to = [&](std::uint32_t last, std::uint32_t owner) {
     if (last < next) return;  // an earlier point has the same hash and already owns it
     const auto from = static_cast<std::uint32_t>(next);
     next = std::uint64_t{last} + 1;
@@ -33,24 +33,24 @@ std::vector<Arc> arcs(std::span<const Point> points) {
     else
       result.push_back({{from, last}, owner});
   };
-  for (const Point& point : points) up_to(point.hash, point.server.value);
-  up_to(last_hash, points.front().server.value);
+  for (const Point& point : points) extend_to(point.hash, point.server.value);
+  extend_to(last_hash, points.front().server.value);
   return result;
 }
 
-std::optional<std::size_t> place(std::uint32_t owner) {
-  return owner == nobody ? std::nullopt : std::optional<std::size_t>(owner);
+std::optional<std::size_t> owner_or_nullopt(std::uint32_t owner) {
+  return owner == no_owner ? std::nullopt : std::optional<std::size_t>(owner);
 }
 
 // The ring after a planned change. `shares` also lists removed servers. Point::server indexes `shares`.
 struct PlannedRing {
   std::vector<Share> shares;
-  std::vector<std::uint32_t> place_of;  // id in the old ring -> index into `shares`
+  std::vector<std::uint32_t> share_index_of;  // id in the old ring -> index into `shares`
   std::vector<Point> points;
 };
 
-PlannedRing mix(const Snapshot& ring, std::span<const Server> added, std::span<const MemberId> removed,
-                std::uint32_t points_each) {
+PlannedRing planned_ring(const Snapshot& ring, std::span<const Server> added,
+                         std::span<const MemberId> removed, std::uint32_t points_each) {
   struct Candidate {
     Server server;
     std::optional<std::uint32_t> id;  // the id in the old ring; nullopt: an added server
@@ -65,18 +65,18 @@ PlannedRing mix(const Snapshot& ring, std::span<const Server> added, std::span<c
               [](const Candidate& a, const Candidate& b) { return a.server.address < b.server.address; });
 
   PlannedRing result;
-  result.place_of.resize(ring.servers().size());
+  result.share_index_of.resize(ring.servers().size());
   for (const Candidate& candidate : candidates) {
-    const auto place = static_cast<std::uint32_t>(result.shares.size());
+    const auto share_index = static_cast<std::uint32_t>(result.shares.size());
     result.shares.push_back({candidate.server});
-    if (candidate.id) result.place_of[*candidate.id] = place;
-    append_points(candidate.server, MemberId{place}, candidate.points, result.points);
+    if (candidate.id) result.share_index_of[*candidate.id] = share_index;
+    append_points(candidate.server, MemberId{share_index}, candidate.points, result.points);
   }
-  std::vector<bool> goes(ring.servers().size());
-  for (const MemberId id : removed) goes[id.value] = true;
+  std::vector<bool> is_removed(ring.servers().size());
+  for (const MemberId id : removed) is_removed[id.value] = true;
   for (const Point& point : ring.points())
-    if (!goes[point.server.value])
-      result.points.push_back({point.hash, MemberId{result.place_of[point.server.value]}});
+    if (!is_removed[point.server.value])
+      result.points.push_back({point.hash, MemberId{result.share_index_of[point.server.value]}});
   std::ranges::sort(result.points, comes_before);
   return result;
 }
@@ -85,8 +85,8 @@ PlannedRing mix(const Snapshot& ring, std::span<const Server> added, std::span<c
 
 std::vector<Range> ranges(const Snapshot& ring, MemberId id) {
   std::vector<Range> owned;
-  for (const Arc& arc : arcs(ring.points()))
-    if (arc.owner == id.value) owned.push_back(arc.range);
+  for (const OwnedRange& piece : owned_ranges(ring.points()))
+    if (piece.owner == id.value) owned.push_back(piece.range);
   return owned;
 }
 
@@ -96,18 +96,18 @@ std::vector<Range> ranges_at(const Snapshot& ring, std::string_view address) {
 }
 
 std::vector<Range> difference(std::span<const Range> a, std::span<const Range> b) {
-  std::vector<Range> left;
-  auto cut = b.begin();
+  std::vector<Range> remainder;
+  auto first_overlap = b.begin();
   for (const Range& range : a) {
     std::uint64_t from = range.from;
-    while (cut != b.end() && cut->to < range.from) ++cut;
-    for (auto each = cut; each != b.end() && each->from <= range.to; ++each) {
-      if (each->from > from) left.push_back({static_cast<std::uint32_t>(from), each->from - 1});
+    while (first_overlap != b.end() && first_overlap->to < range.from) ++first_overlap;
+    for (auto each = first_overlap; each != b.end() && each->from <= range.to; ++each) {
+      if (each->from > from) remainder.push_back({static_cast<std::uint32_t>(from), each->from - 1});
       from = std::uint64_t{each->to} + 1;
     }
-    if (from <= range.to) left.push_back({static_cast<std::uint32_t>(from), range.to});
+    if (from <= range.to) remainder.push_back({static_cast<std::uint32_t>(from), range.to});
   }
-  return left;
+  return remainder;
 }
 
 std::set<std::string> owners_of(const Snapshot& ring, std::span<const Range> list) {
@@ -131,11 +131,11 @@ std::uint64_t hashes_in(std::span<const Range> list) noexcept {
 
 Plan plan(const Snapshot& ring, std::span<const Server> added, std::span<const MemberId> removed,
           std::uint32_t points) {
-  PlannedRing after = mix(ring, added, removed, points);
-  auto before = arcs(ring.points());
-  for (Arc& arc : before)
-    if (arc.owner != nobody) arc.owner = after.place_of[arc.owner];
-  const auto now = arcs(after.points);
+  PlannedRing after = planned_ring(ring, added, removed, points);
+  auto before = owned_ranges(ring.points());
+  for (OwnedRange& piece : before)
+    if (piece.owner != no_owner) piece.owner = after.share_index_of[piece.owner];
+  const auto now = owned_ranges(after.points);
 
   Plan result{std::move(after.shares), {}};
   std::map<std::pair<std::uint32_t, std::uint32_t>, std::uint64_t> moved;
@@ -143,15 +143,15 @@ Plan plan(const Snapshot& ring, std::span<const Server> added, std::span<const M
   for (std::size_t i = 0, j = 0; i < before.size() && j < now.size();) {
     const std::uint32_t to = std::min(before[i].range.to, now[j].range.to);
     const std::uint64_t hashes = to - from + 1;
-    if (before[i].owner != nobody) result.shares[before[i].owner].before += hashes;
-    if (now[j].owner != nobody) result.shares[now[j].owner].after += hashes;
+    if (before[i].owner != no_owner) result.shares[before[i].owner].before += hashes;
+    if (now[j].owner != no_owner) result.shares[now[j].owner].after += hashes;
     if (before[i].owner != now[j].owner) moved[{before[i].owner, now[j].owner}] += hashes;
     from = std::uint64_t{to} + 1;
     if (before[i].range.to == to) ++i;
     if (now[j].range.to == to) ++j;
   }
   for (const auto& [pair, hashes] : moved)
-    result.moves.push_back({place(pair.first), place(pair.second), hashes});
+    result.moves.push_back({owner_or_nullopt(pair.first), owner_or_nullopt(pair.second), hashes});
   return result;
 }
 

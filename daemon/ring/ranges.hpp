@@ -36,16 +36,19 @@ struct Range {
 // The addresses of the servers that own hashes of these ranges. The ring must not be empty.
 [[nodiscard]] std::set<std::string> owners_of(const Snapshot&, std::span<const Range>);
 
-[[nodiscard]] std::uint64_t hashes_in(std::span<const Range>) noexcept;
+[[nodiscard]] std::uint64_t hashes_in(std::span<const Range>) noexcept;  // the number of hashes in the ranges
 
+// One server's share of the hash space in a Plan.
 struct Share {
   Server server;
   std::uint64_t before = 0, after = 0;  // number of hashes that the server owns without and with the change
 };
+// The number of hashes that would move from one server to another.
 struct Move {
   std::optional<std::size_t> from, to;  // old and new owner, as indexes into Plan::shares; nullopt: no owner
   std::uint64_t hashes = 0;
 };
+// What would change if servers were added to the ring or removed from it.
 struct Plan {
   std::vector<Share> shares;  // existing and added servers, sorted by address
   std::vector<Move> moves;    // one item per pair of old and new owner, sorted by `from`, then `to`

@@ -21,12 +21,12 @@
 namespace ringside::ring {
 namespace {
 
-constexpr MemberId gone{std::numeric_limits<std::uint32_t>::max()};
+constexpr MemberId removed_id{std::numeric_limits<std::uint32_t>::max()};
 
 // The mapping of servers between two rings.
-struct Difference {
-  std::vector<MemberId> now;    // old id -> new id, or `gone`
-  std::vector<MemberId> added;  // new ids, ascending
+struct ServerChanges {
+  std::vector<MemberId> new_id_of;  // old id -> new id, or `removed_id`
+  std::vector<MemberId> added;      // new ids, ascending
 };
 
 // Sorts the servers by address. If two share an address, the first is kept.
@@ -37,15 +37,15 @@ std::vector<Server> sorted_by_address(std::vector<Server> servers) {
 }
 
 // Maps old ids to new ones. A server with a new name or weight counts as added, because its points differ.
-Difference changed_servers(std::span<const Server> before, std::span<const Server> after) {
-  Difference result;
-  result.now.assign(before.size(), gone);
+ServerChanges changed_servers(std::span<const Server> before, std::span<const Server> after) {
+  ServerChanges result;
+  result.new_id_of.assign(before.size(), removed_id);
   std::size_t old = 0;
   for (std::size_t i = 0; i < after.size(); ++i) {
     const MemberId id{static_cast<std::uint32_t>(i)};
     while (old < before.size() && before[old].address < after[i].address) ++old;
     if (old < before.size() && before[old] == after[i])
-      result.now[old] = id;
+      result.new_id_of[old] = id;
     else
       result.added.push_back(id);
   }
@@ -67,7 +67,7 @@ std::vector<Point> points_of(std::span<const MemberId> added, std::span<const Se
   return points;
 }
 
-std::vector<Point> merged_points(std::span<const Point> before, const Difference& change,
+std::vector<Point> merged_points(std::span<const Point> before, const ServerChanges& change,
                                  const std::vector<Point>& added, std::size_t count) {
   std::vector<Point> points;
   points.reserve(count + Points::padding);
@@ -75,8 +75,8 @@ std::vector<Point> merged_points(std::span<const Point> before, const Difference
   auto to = points.begin();
   auto next = added.begin();
   for (const Point& point : before) {
-    const Point kept{point.hash, change.now[point.server.value]};
-    if (kept.server == gone) continue;
+    const Point kept{point.hash, change.new_id_of[point.server.value]};
+    if (kept.server == removed_id) continue;
     while (next != added.end() && comes_before(*next, kept)) *to++ = *next++;
     *to++ = kept;
   }
@@ -85,7 +85,7 @@ std::vector<Point> merged_points(std::span<const Point> before, const Difference
   return points;
 }
 
-std::vector<MemberId> merged_names(std::span<const MemberId> before, const Difference& change,
+std::vector<MemberId> merged_names(std::span<const MemberId> before, const ServerChanges& change,
                                    std::span<const Server> servers) {
   const auto by_name = [&](MemberId a, MemberId b) {
     const int order = servers[a.value].name.compare(servers[b.value].name);
@@ -94,7 +94,7 @@ std::vector<MemberId> merged_names(std::span<const MemberId> before, const Diffe
   std::vector<MemberId> kept;
   kept.reserve(before.size());
   for (const MemberId id : before) {
-    if (change.now[id.value] != gone) kept.push_back(change.now[id.value]);
+    if (change.new_id_of[id.value] != removed_id) kept.push_back(change.new_id_of[id.value]);
   }
   std::vector<MemberId> added = change.added;
   std::sort(added.begin(), added.end(), by_name);
@@ -121,7 +121,7 @@ std::uint32_t digest_of(std::span<const MemberId> by_name, std::span<const Serve
 
 // Returns how many hashes each server owns. A point owns the hashes after the previous point, up to and
 // including its own. The first point also owns the hashes after the last point.
-std::vector<std::uint64_t> shares(std::span<const Point> points, std::size_t servers) {
+std::vector<std::uint64_t> hashes_per_server(std::span<const Point> points, std::size_t servers) {
   std::vector<std::uint64_t> owned(servers);
   if (points.empty()) return owned;
   std::uint64_t previous = points.back().hash - hash_space;  // underflows; the subtraction below undoes that
@@ -147,25 +147,25 @@ void append_points(const Server& server, MemberId id, std::uint32_t count, std::
 }
 
 SnapshotPtr build(std::vector<Server> servers, std::uint32_t points, std::uint64_t version) {
-  Snapshot nothing;
-  nothing.points_each_ = points;
-  return change(nothing, std::move(servers), version);
+  Snapshot empty_ring;
+  empty_ring.points_per_weight_ = points;
+  return change(empty_ring, std::move(servers), version);
 }
 
 SnapshotPtr change(const Snapshot& before, std::vector<Server> servers, std::uint64_t version) {
   auto ring = std::make_shared<Snapshot>();
   ring->servers_ = sorted_by_address(std::move(servers));
-  ring->points_each_ = before.points_each_;
+  ring->points_per_weight_ = before.points_per_weight_;
   ring->version_ = version;
-  const Difference change = changed_servers(before.servers_, ring->servers_);
+  const ServerChanges change = changed_servers(before.servers_, ring->servers_);
   std::size_t count = 0;
-  for (const Server& server : ring->servers_) count += points_of(server, ring->points_each_);
-  ring->points_ = Points(merged_points(before.points(), change,
-                                       points_of(change.added, ring->servers_, ring->points_each_), count));
+  for (const Server& server : ring->servers_) count += points_of(server, ring->points_per_weight_);
+  ring->points_ = Points(merged_points(
+      before.points(), change, points_of(change.added, ring->servers_, ring->points_per_weight_), count));
   ring->by_name_ = merged_names(before.by_name_, change, ring->servers_);
   ring->checksum_ = names_checksum(ring->by_name_, ring->servers_);
-  ring->digest_ = digest_of(ring->by_name_, ring->servers_, ring->points_each_);
-  ring->owned_ = shares(ring->points(), ring->servers_.size());
+  ring->digest_ = digest_of(ring->by_name_, ring->servers_, ring->points_per_weight_);
+  ring->owned_hashes_ = hashes_per_server(ring->points(), ring->servers_.size());
   return ring;
 }
 
@@ -184,7 +184,7 @@ std::size_t Snapshot::owners(std::string_view key, std::span<MemberId> out) cons
   const std::size_t wanted = std::min(out.size(), servers_.size());
   std::size_t at = position(fingerprint32(key));
   std::size_t found = 0;
-  for (std::size_t met = 0; met < all.size() && found < wanted; ++met) {
+  for (std::size_t visited = 0; visited < all.size() && found < wanted; ++visited) {
     const MemberId candidate = all[at].server;
     const auto chosen = out.first(found);
     if (std::find(chosen.begin(), chosen.end(), candidate) == chosen.end()) out[found++] = candidate;
@@ -211,7 +211,7 @@ std::uint32_t Snapshot::replica_checksum() const {
   constexpr std::size_t digits_max = 10;
   std::size_t bytes_max = 0;
   for (const Server& server : servers_)  // the 2 is for the "-" and ";" in each point's text
-    bytes_max += points_of(server, points_each_) * (digits_max + server.address.size() + 2);
+    bytes_max += points_of(server, points_per_weight_) * (digits_max + server.address.size() + 2);
   const auto text = std::make_unique_for_overwrite<char[]>(bytes_max);
   char* end = text.get();
   for (const Point& point : points()) {
@@ -225,7 +225,7 @@ std::uint32_t Snapshot::replica_checksum() const {
 }
 
 std::uint32_t Snapshot::share_ppm(MemberId id) const noexcept {
-  return static_cast<std::uint32_t>(owned_[id.value] * 1'000'000 / hash_space);
+  return static_cast<std::uint32_t>(owned_hashes_[id.value] * 1'000'000 / hash_space);
 }
 
 }  // namespace ringside::ring

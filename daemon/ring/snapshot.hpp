@@ -65,8 +65,9 @@ class Snapshot {
   std::vector<Server> servers_;
   std::vector<MemberId> by_name_;  // ids of all servers, sorted by name, then id
   Points points_;
-  std::vector<std::uint64_t> owned_;  // number of hashes that each server owns; cached for member lists
-  std::uint32_t points_each_ = 0;
+  // Number of hashes that each server owns; cached for member lists.
+  std::vector<std::uint64_t> owned_hashes_;
+  std::uint32_t points_per_weight_ = 0;
   std::uint32_t checksum_ = 0;
   std::uint32_t digest_ = 0;
   std::uint64_t version_ = 0;

@@ -9,8 +9,10 @@ namespace ringside::routes {
 namespace {
 
 bool has_method(const CompiledRule& route, std::string_view method) {
-  const auto is_it = [method](const std::string& each) { return http::equals_ignore_case(each, method); };
-  return route.rule.methods.empty() || std::ranges::any_of(route.rule.methods, is_it);
+  const auto is_same_method = [method](const std::string& each) {
+    return http::equals_ignore_case(each, method);
+  };
+  return route.rule.methods.empty() || std::ranges::any_of(route.rule.methods, is_same_method);
 }
 
 bool overrides_method(std::string_view name) {
@@ -42,7 +44,7 @@ std::vector<std::string> overriding_methods(const http::RequestHead& head) {
 }
 
 // A request, together with the route that matches it literally.
-struct Matched {
+struct MatchedRequest {
   const http::RequestHead& head;
   const Table& table;
   const CompiledRule& route;
@@ -50,7 +52,7 @@ struct Matched {
   const std::vector<std::string> overrides = overriding_methods(head);
 
   // Returns an earlier route that a lenient router would choose, or nullptr.
-  [[nodiscard]] const CompiledRule* rival(std::string_view method, std::string_view path) const {
+  [[nodiscard]] const CompiledRule* find_rival_route(std::string_view method, std::string_view path) const {
     Values unused;
     for (const CompiledRule* other = table.rules().data(); other != &route; ++other) {
       if (!has_method(*other, method) || !other->path.match(path, unused, Compare::loosely)) continue;
@@ -62,35 +64,38 @@ struct Matched {
     return nullptr;
   }
 
-  [[nodiscard]] bool has_same_key(std::string_view path, const Values& read) const {
+  [[nodiscard]] bool has_same_key(std::string_view path, const Values& other_values) const {
     http::RequestHead other;
     other.target = path;
     return std::ranges::all_of(route.keys, [&](const Key& key) {
-      return key.reads_same_path({{}, {}, &head, &values}, {{}, {}, &other, &read});
+      return key.reads_same_path({{}, {}, &head, &values}, {{}, {}, &other, &other_values});
     });
   }
 
   // Checks that one interpretation of the path leads to the same route and key, with each method that the app
   // may see. Returns the reason if it doesn't, or else an empty string.
   [[nodiscard]] std::string check_reading(std::string_view path) const {
-    const auto because = [path](std::string_view method, std::string_view what) {
+    const auto ambiguity_message = [path](std::string_view method, std::string_view what) {
       return "a server could read the request as " + std::string(method) + " " + std::string(path) +
              ", for another " + std::string(what);
     };
-    Values read;
-    if (!route.path.match(path, read, Compare::loosely) || rival(head.method, path) != nullptr)
-      return because(head.method, "route");
-    if (path != path_of(head.target) && !has_same_key(path, read)) return because(head.method, "key");
+    Values other_values;
+    if (!route.path.match(path, other_values, Compare::loosely) ||
+        find_rival_route(head.method, path) != nullptr)
+      return ambiguity_message(head.method, "route");
+    if (path != path_of(head.target) && !has_same_key(path, other_values))
+      return ambiguity_message(head.method, "key");
     // A router that ignores a trailing slash would leave it out of a {name...} variable.
-    if (std::ranges::any_of(read, [](std::string_view value) { return value.ends_with('/'); }))
+    if (std::ranges::any_of(other_values, [](std::string_view value) { return value.ends_with('/'); }))
       return "a server could ignore the path's trailing slash and read a different key";
     if (overrides.size() > 1) return "the request has more than one method override";
     for (const std::string& method : overrides)
-      if (!has_method(route, method) || rival(method, path) != nullptr) return because(method, "route");
+      if (!has_method(route, method) || find_rival_route(method, path) != nullptr)
+        return ambiguity_message(method, "route");
     // Routers pass a HEAD request to the GET handler, unless there is a separate HEAD handler.
     if (head.method == "HEAD" && route.rule.methods.empty())
-      if (const CompiledRule* other = rival("GET", path); other != nullptr && !other->keys.empty())
-        return because("GET", "route");
+      if (const CompiledRule* other = find_rival_route("GET", path); other != nullptr && !other->keys.empty())
+        return ambiguity_message("GET", "route");
     return {};
   }
 
@@ -112,11 +117,11 @@ std::string ambiguity(const http::RequestHead& head, const Table& table, const C
   if (head.method != "HEAD" && http::equals_ignore_case(head.method, "HEAD"))
     return "a server could read the method as HEAD; write it in upper case";
   const auto strips_prefix = [&head](const http::Field& field) {
-    return !field.value.empty() && behind_script_name(field, head.target);
+    return !field.value.empty() && target_after_script_name(field, head.target);
   };
   if (table.reads_paths() && std::ranges::any_of(head.fields, strips_prefix))
     return "a server could remove a part of the path, because the header SCRIPT_NAME names it";
-  return Matched{head, table, route, values}.check_path(path_of(head.target));
+  return MatchedRequest{head, table, route, values}.check_path(path_of(head.target));
 }
 
 bool is_ambiguous_trailer(std::string_view name, const CompiledRule& route) {

@@ -14,24 +14,24 @@ Callback::Callback(std::string_view option, std::string_view target)
 Callback Callback::at(std::string_view option, std::string_view target) {
   Callback callback(option, target);
   const bool is_root = callback.segments_.empty();
-  callback.shared_ = is_root || callback.path_ != target;
+  callback.is_shared_with_pages_ = is_root || callback.path_ != target;
   // The handler of a folder (/a/) or of a script (/a.php) also gets the paths below it (RFC 3875 4.1.5).
-  callback.children_ =
+  callback.matches_subpaths_ =
       !is_root && (callback.path_.ends_with('/') || callback.segments_.back().find('.') != std::string::npos);
   return callback;
 }
 
 Callback Callback::below(std::string_view option, std::string_view folder) {
   Callback callback(option, folder);
-  callback.itself_ = false;
-  callback.children_ = true;
+  callback.matches_own_path_ = false;
+  callback.matches_subpaths_ = true;
   return callback;
 }
 
 bool Callback::matches(std::string_view method, std::string_view target) const {
   const std::string_view path = path_of(target);
   const bool is_safe = http::is_safe(method);
-  if (shared_ && is_safe) return false;
+  if (is_shared_with_pages_ && is_safe) return false;
   const auto is_missing = [path](std::string_view segment) {
     return std::ranges::search(path, segment, {}, http::lower).empty();
   };
@@ -55,7 +55,7 @@ bool Callback::matches_reading(std::string_view path, bool is_safe) const {
   for (; found < segments_.size() && seen < segments.size(); ++seen) {
     // The app's router may treat a suffix as a response format, so POST /alarm.json matches /alarm. Safe
     // methods are exempt, because GET /alarm.mp3 more likely asks for a file.
-    const bool may_have_suffix = itself_ && !is_safe && found + 1 == segments_.size();
+    const bool may_have_suffix = matches_own_path_ && !is_safe && found + 1 == segments_.size();
     if (segments[seen] == segments_[found] ||
         (may_have_suffix && segments[seen].starts_with(segments_[found] + ".")))
       ++found;
@@ -63,12 +63,12 @@ bool Callback::matches_reading(std::string_view path, bool is_safe) const {
       return false;
   }
   if (found < segments_.size()) return false;
-  return seen == segments.size() ? itself_ : children_ || may_drop;
+  return seen == segments.size() ? matches_own_path_ : matches_subpaths_ || may_drop;
 }
 
 std::string Callback::refusal() const {
-  return "only ringside may call the app " + std::string(itself_ ? "at " : "below ") + path_ + " (" +
-         std::string(option_) + ")";
+  return "only ringside may call the app " + std::string(matches_own_path_ ? "at " : "below ") + path_ +
+         " (" + std::string(option_) + ")";
 }
 
 const Callback* find_callback(const Callbacks& callbacks, std::string_view method, std::string_view target) {
@@ -81,7 +81,7 @@ const Callback* find_callback(const Callbacks& callbacks, const http::RequestHea
   if (callbacks.empty()) return nullptr;
   bool has_prefix = false;
   for (const auto& field : head.fields) {
-    const auto rest = field.value.empty() ? std::nullopt : behind_script_name(field, head.target);
+    const auto rest = field.value.empty() ? std::nullopt : target_after_script_name(field, head.target);
     if (!rest) continue;
     // Reject a request with several matching SCRIPT_NAME headers outright, because each would cost another
     // pass over the path.

@@ -41,9 +41,10 @@ class Callback {
   std::string_view option_;
   std::string path_;
   std::vector<std::string> segments_;  // the segments of path_, decoded and in lower case
-  bool itself_ = true;                 // whether a request for path_ itself matches
-  bool children_ = false;              // whether requests for paths below path_ match
-  bool shared_ = false;  // the app may also serve pages at path_, so safe methods (GET) never match
+  bool matches_own_path_ = true;       // whether a request for path_ itself matches
+  bool matches_subpaths_ = false;      // whether requests for paths below path_ match
+  bool is_shared_with_pages_ =
+      false;  // the app may also serve pages at path_, so safe methods (GET) never match
 };
 
 using Callbacks = std::vector<Callback>;

@@ -16,7 +16,7 @@ using Kind = Decision::Kind;
 
 // Whether the request's Host is allowed. HTTP/1.0 without a Host passes: such a client is not a browser, so
 // DNS rebinding does not apply.
-bool answers_for(const std::vector<std::string>& hosts, const http::RequestHead& head) {
+bool is_allowed_host(const std::vector<std::string>& hosts, const http::RequestHead& head) {
   if (hosts.empty() || (head.http10 && head.authority.empty())) return true;
   const auto host = host_and_port(head.authority).host;
   return std::any_of(hosts.begin(), hosts.end(), [host](const auto& known) { return is_host(host, known); });
@@ -55,7 +55,7 @@ void decide_by_route(const http::RequestHead& head, const Values& values, std::s
     out.kind = Kind::session;
     return;
   }
-  bool passed_over_json = false;
+  bool skipped_json_key = false;
   for (const Key& key : route.keys) {
     Message message{head.fields, body, &head, &values, client};
     if (key.reads_body()) out.kind = prepare_body(key, route.rule.spill, message);
@@ -68,7 +68,7 @@ void decide_by_route(const http::RequestHead& head, const Values& values, std::s
     switch (key.make(message, out.text)) {
       case Found::yes:
         if (!route.rule.node.empty()) out.kind = Kind::node;
-        if (passed_over_json && !key.reads(Key::Source::json) && is_broken_json(body)) {
+        if (skipped_json_key && !key.reads(Key::Source::json) && is_broken_json(body)) {
           out.kind = Kind::bad_key;
           out.text =
               name_of(route) + ": the body is not valid JSON, so the app might read a different key from it";
@@ -80,7 +80,7 @@ void decide_by_route(const http::RequestHead& head, const Values& values, std::s
         return;
       case Found::no: out.missed.push_back(out.text);
     }
-    passed_over_json = passed_over_json || (key.reads(Key::Source::json) && !route.rule.spill);
+    skipped_json_key = skipped_json_key || (key.reads(Key::Source::json) && !route.rule.spill);
   }
   switch (route.rule.missing) {
     case Missing::reject:
@@ -107,7 +107,7 @@ void decide(const http::RequestHead& head, const std::vector<std::string>& hosts
     out.kind = kind;
     out.text = std::move(why);
   };
-  if (!answers_for(hosts, head))
+  if (!is_allowed_host(hosts, head))
     return refuse(Kind::wrong_host, quote(head.authority) + " is not in this node's ingress.hosts");
   Values values;
   out.matched = table.find(head, values);
@@ -117,10 +117,10 @@ void decide(const http::RequestHead& head, const std::vector<std::string>& hosts
   if (out.matched != nullptr && !out.matched->keys.empty() && !table.sessions().empty()) {
     // The key may be built from a session id, to which ringside has appended a suffix that names a member
     // (session.hpp). Remove the suffix first, so that the key stays the same if the session moves.
-    http::RequestHead unmarked = head;
+    http::RequestHead without_suffixes = head;
     Store store;
-    remove_suffixes(unmarked, table.sessions(), store);
-    return decide_by_route(unmarked, values, client, body, out);
+    remove_suffixes(without_suffixes, table.sessions(), store);
+    return decide_by_route(without_suffixes, values, client, body, out);
   }
   if (out.matched != nullptr) return decide_by_route(head, values, client, body, out);
   const bool has_routes = !table.rules().empty();

@@ -8,16 +8,16 @@
 namespace ringside::routes {
 namespace {
 
-bool is_key(const http::Field& field) {
+bool is_key_header(const http::Field& field) {
   return field.known == http::Name::ringside_key || field.known == http::Name::ringside_key_bin;
 }
 
 }  // namespace
 
 Found header_key(const http::RequestHead& head, std::string& text) {
-  const auto key = std::find_if(head.fields.begin(), head.fields.end(), is_key);
+  const auto key = std::find_if(head.fields.begin(), head.fields.end(), is_key_header);
   if (key == head.fields.end()) return Found::no;
-  if (std::any_of(key + 1, head.fields.end(), is_key)) {
+  if (std::any_of(key + 1, head.fields.end(), is_key_header)) {
     text = "the request has more than one Ringside-Key";
     return Found::bad;
   }

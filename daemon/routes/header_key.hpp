@@ -8,6 +8,7 @@
 
 namespace ringside::routes {
 
+// The result of looking for a key, or a part of one.
 enum class Found : std::uint8_t {
   yes,
   no,

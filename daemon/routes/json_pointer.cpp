@@ -33,56 +33,58 @@ class JsonSearch {
  public:
   JsonSearch(const JsonPointer& pointer, JsonValue& found) : pointer_(pointer), found_(found) {}
 
-  bool null() { return scalar('0', ""); }
-  bool boolean(bool value) { return scalar('b', value ? "true" : "false"); }
-  bool number_integer(std::int64_t value) { return scalar('n', std::to_string(value)); }
-  bool number_unsigned(std::uint64_t value) { return scalar('n', std::to_string(value)); }
-  bool number_float(double, const std::string& written) { return scalar('n', written); }
-  bool string(const std::string& value) { return scalar('s', value); }
-  bool start_object(std::size_t) { return open('{'); }
-  bool start_array(std::size_t) { return open('['); }
-  bool end_object() { return close(); }
-  bool end_array() { return close(); }
+  bool null() { return on_scalar('0', ""); }
+  bool boolean(bool value) { return on_scalar('b', value ? "true" : "false"); }
+  bool number_integer(std::int64_t value) { return on_scalar('n', std::to_string(value)); }
+  bool number_unsigned(std::uint64_t value) { return on_scalar('n', std::to_string(value)); }
+  bool number_float(double, const std::string& written) { return on_scalar('n', written); }
+  bool string(const std::string& value) { return on_scalar('s', value); }
+  bool start_object(std::size_t) { return open_container('{'); }
+  bool start_array(std::size_t) { return open_container('['); }
+  bool end_object() { return close_container(); }
+  bool end_array() { return close_container(); }
   static bool binary(const auto&) { return false; }
   static bool parse_error(std::size_t, const std::string&, const auto&) { return false; }
 
   bool key(const std::string& name) {
-    if (gather('k', name) || depth_ != followed_) return true;
+    if (record_for_hash('k', name) || depth_ != followed_depth_) return true;
     if (const std::string& wanted = pointer_[depth_ - 1]; name != wanted) {
       found_.has_look_alike = found_.has_look_alike || folded_name(name) == folded_name(wanted);
       return true;
     }
-    found_.is_twice = std::exchange(named_, depth_) >= depth_;
-    is_named_ = true;
-    return !found_.is_twice;
+    found_.has_duplicate_name = std::exchange(selected_name_depth_, depth_) >= depth_;
+    is_next_value_selected_ = true;
+    return !found_.has_duplicate_name;
   }
 
  private:
   // Call once at the start of each value. Returns whether the pointer leads to it or through it.
   bool is_selected() {
-    if (depth_ != followed_) return false;
+    if (depth_ != followed_depth_) return false;
     if (depth_ == 0) return true;
-    return index_ ? std::to_string((*index_)++) == pointer_[depth_ - 1] : std::exchange(is_named_, false);
+    return index_ ? std::to_string((*index_)++) == pointer_[depth_ - 1]
+                  : std::exchange(is_next_value_selected_, false);
   }
 
   // If the pointer selects an object or array, records the events inside it so that it can be hashed. Returns
   // false for an event outside that container.
-  bool gather(char kind, std::string_view text = {}) {
-    if (gathered_) gathered_->append(1, kind).append(std::to_string(text.size())).append(":").append(text);
-    return gathered_.has_value();
+  bool record_for_hash(char kind, std::string_view text = {}) {
+    if (recorded_events_)
+      recorded_events_->append(1, kind).append(std::to_string(text.size())).append(":").append(text);
+    return recorded_events_.has_value();
   }
 
-  bool scalar(char kind, std::string_view text) {
-    if (!gather(kind, text) && is_selected() && depth_ == pointer_.size()) found_.text = text;
+  bool on_scalar(char kind, std::string_view text) {
+    if (!record_for_hash(kind, text) && is_selected() && depth_ == pointer_.size()) found_.text = text;
     return true;
   }
 
-  bool open(char bracket) {
-    if (!gather(bracket) && is_selected()) {
+  bool open_container(char bracket) {
+    if (!record_for_hash(bracket) && is_selected()) {
       if (depth_ == pointer_.size()) {
-        gathered_.emplace(1, bracket);
+        recorded_events_.emplace(1, bracket);
       } else {
-        ++followed_;
+        ++followed_depth_;
         index_ = bracket == '[' ? std::optional<std::size_t>(0) : std::nullopt;
       }
     }
@@ -90,11 +92,12 @@ class JsonSearch {
     return true;
   }
 
-  bool close() {
+  bool close_container() {
     --depth_;
-    if (gather(')') && depth_ == pointer_.size()) found_.text = hash_text(*std::exchange(gathered_, {}));
-    if (followed_ > depth_) {
-      --followed_;
+    if (record_for_hash(')') && depth_ == pointer_.size())
+      found_.text = hash_text(*std::exchange(recorded_events_, {}));
+    if (followed_depth_ > depth_) {
+      --followed_depth_;
       index_.reset();  // no later element of the parent can be selected
     }
     return true;
@@ -102,13 +105,13 @@ class JsonSearch {
 
   const JsonPointer& pointer_;
   JsonValue& found_;
-  std::size_t depth_ = 0;     // number of open containers
-  std::size_t followed_ = 0;  // how many of the open containers are on the pointer's path
-  std::size_t named_ = 0;     // depth of the last name that the pointer has selected
-  bool is_named_ = false;     // the next value belongs to the name just selected
+  std::size_t depth_ = 0;                // number of open containers
+  std::size_t followed_depth_ = 0;       // how many of the open containers are on the pointer's path
+  std::size_t selected_name_depth_ = 0;  // depth of the last name that the pointer has selected
+  bool is_next_value_selected_ = false;  // the next value belongs to the name just selected
   // The index of the next element, if the innermost container on the pointer's path is an array.
   std::optional<std::size_t> index_;
-  std::optional<std::string> gathered_;
+  std::optional<std::string> recorded_events_;
 };
 
 }  // namespace
@@ -135,15 +138,15 @@ std::optional<JsonPointer> parse_json_pointer(std::string_view text) {
 JsonValue find_json(std::string_view text, const JsonPointer& pointer) {
   JsonValue found;
   JsonSearch search(pointer, found);
-  const auto mended = json::without_lone_surrogates(text);
-  if (mended) text = *mended;
+  const auto repaired = json::without_lone_surrogates(text);
+  if (repaired) text = *repaired;
   // Strip a trailing number, because the text may have been cut off in the middle of it. A complete object or
   // array never ends with a number.
   const std::string_view safe = text.substr(0, text.find_last_not_of("0123456789+-.eE") + 1);
   found.is_valid =
       nlohmann::ordered_json::sax_parse(safe.begin(), safe.end(), &search) && safe.size() == text.size();
   // Reject a value that itself contained a lone surrogate, because parsers decode those in different ways.
-  return mended && found.text.find("\uFFFD") != text.npos ? JsonValue() : found;
+  return repaired && found.text.find("\uFFFD") != text.npos ? JsonValue() : found;
 }
 
 // Some parsers also accept UTF-16 and UTF-32 (RFC 4627 3). Those encodings return true here, so that the

@@ -18,7 +18,7 @@ struct JsonValue {
   // the value is absent, null or an empty string.
   std::string text{};
   // An object on the pointer's path contains the wanted name twice. The search stops there.
-  bool is_twice = false;
+  bool has_duplicate_name = false;
   // An object on the pointer's path contains the wanted name in different letter case.
   bool has_look_alike = false;
   bool is_valid = false;  // the whole text is one JSON value

@@ -13,32 +13,32 @@ namespace ringside::routes {
 namespace {
 
 // Common query parsers ignore any parameters beyond this many.
-constexpr std::size_t parameters_of_apps = 1000;
+constexpr std::size_t app_query_parameters_max = 1000;
 
 // Collects the values of a header, cookie or parameter that may be repeated. Keeps the last value, and notes
 // any reason why the app might see a different one.
-struct OnlyValue {
+struct UniqueValue {
   std::optional<std::string_view> last;
   std::string_view ambiguity;  // such as " appears twice"; empty if the value is unambiguous
 
-  void offer(std::string_view value) {
+  void add_value(std::string_view value) {
     if (last && *last != value) ambiguity = " has several different values";
     last = value;
   }
   // For values that servers join with commas. Even an identical duplicate is ambiguous, because "a" twice
   // becomes "a,a".
-  void offer_once(std::string_view value) {
+  void add_unrepeatable_value(std::string_view value) {
     if (last) ambiguity = " appears twice";
-    offer(value);
+    add_value(value);
   }
-  void offer_pair(std::string_view pair, std::string_view name) {
+  void add_value_if_named(std::string_view pair, std::string_view name) {
     const auto equals = pair.find('=');
     if (equals != pair.npos && http::trim(pair.substr(0, equals)) == name)
-      offer(http::trim(pair.substr(equals + 1)));
+      add_value(http::trim(pair.substr(equals + 1)));
   }
-  void note_look_alike() { ambiguity = " appears with a different spelling"; }
+  void mark_similar_name() { ambiguity = " appears with a different spelling"; }
   // Proxies remove the headers that Connection lists (RFC 9110 7.6.1).
-  void check_arrival(const Message& message, std::string_view field_name) {
+  void check_not_hop_by_hop(const Message& message, std::string_view field_name) {
     for (const auto& field : message.fields)
       if (last && field.known == http::Name::connection && http::list_contains(field.value, field_name))
         ambiguity = " would not reach the app, because the Connection header lists it";
@@ -68,15 +68,15 @@ bool has_similar_name(std::string_view pair, std::string_view wanted) {
   return resembles(decoded, wanted);
 }
 
-OnlyValue find_header(const Message& message, std::string_view name) {
-  OnlyValue found;
+UniqueValue find_header(const Message& message, std::string_view name) {
+  UniqueValue found;
   for (const auto& field : message.fields) {
     if (http::equals_ignore_case(field.name, name))
-      found.offer_once(field.value);
+      found.add_unrepeatable_value(field.value);
     else if (field.name.size() == name.size() && resembles(field.name, name))
-      found.note_look_alike();
+      found.mark_similar_name();
   }
-  found.check_arrival(message, name);
+  found.check_not_hop_by_hop(message, name);
   return found;
 }
 
@@ -95,11 +95,11 @@ bool removes_cookie(std::string_view value) {
 }
 
 // In Set-Cookie only the first pair is a cookie (RFC 6265 4.1.1).
-OnlyValue find_set_cookie(const Message& message, std::string_view name) {
-  OnlyValue found;
+UniqueValue find_set_cookie(const Message& message, std::string_view name) {
+  UniqueValue found;
   for (const auto& field : message.fields)
     if (http::equals_ignore_case(field.name, "set-cookie") && !removes_cookie(field.value))
-      found.offer_pair(field.value.substr(0, field.value.find(';')), name);
+      found.add_value_if_named(field.value.substr(0, field.value.find(';')), name);
   return found;
 }
 
@@ -118,8 +118,8 @@ bool hides_cookie(std::string_view value, std::string_view name) {
 
 // Finds a cookie among name=value pairs (RFC 6265 4.2.1). HTTP/2's separate Cookie headers have already been
 // joined into one.
-OnlyValue find_cookie(const Message& message, std::string_view name) {
-  OnlyValue found;
+UniqueValue find_cookie(const Message& message, std::string_view name) {
+  UniqueValue found;
   std::size_t fields = 0;
   bool is_in_quotes = false;  // some parsers let a quoted value continue past a semicolon
   for (const auto& field : message.fields) {
@@ -130,12 +130,12 @@ OnlyValue find_cookie(const Message& message, std::string_view name) {
       const auto equals = std::min(pair.find('='), pair.size());
       const auto value = http::trim(pair.substr(std::min(equals + 1, pair.size())));
       if (equals < pair.size() && http::trim(pair.substr(0, equals)) == name) {
-        found.offer(value);
+        found.add_value(value);
         if (untrimmed.substr(untrimmed.find('=') + 1) != value)
           found.ambiguity = " has whitespace around its value";
         if (is_in_quotes) found.ambiguity = " follows an unclosed quote";
       } else if (has_similar_name(pair, name)) {
-        found.note_look_alike();
+        found.mark_similar_name();
       }
       if (hides_cookie(pair, name)) found.ambiguity = " follows a comma or a space instead of a semicolon";
       if (value.starts_with('"') && (!value.substr(1).ends_with('"') || value.ends_with("\\\"")))
@@ -143,13 +143,13 @@ OnlyValue find_cookie(const Message& message, std::string_view name) {
     }
   }
   if (found.last && fields > 1) found.ambiguity = " is in one of several Cookie headers";  // RFC 6265 5.4
-  found.check_arrival(message, "cookie");
+  found.check_not_hop_by_hop(message, "cookie");
   return found;
 }
 
 // Whether some servers would read a cookie's value as a different, plainer one. They may remove quotes,
 // decode escapes, or stop at a comma or whitespace, while other servers don't.
-bool is_disguised(std::string_view value) {
+bool is_ambiguous_cookie_value(std::string_view value) {
   for (auto at = value.find('%'); at != value.npos; at = value.find('%', at + 1))
     if (const auto byte = http::percent_decode(value.substr(at, 3));
         byte && http::is_letter_or_digit(byte->front()))
@@ -190,12 +190,12 @@ bool has_other_reading(const Message& message, std::string_view name, std::strin
 }
 
 // Finds ;name=value in any segment of the path (RFC 3986 3.3).
-OnlyValue find_path_parameter(std::string_view path, std::string_view name) {
-  OnlyValue found;
+UniqueValue find_path_parameter(std::string_view path, std::string_view name) {
+  UniqueValue found;
   while (!path.empty()) {
     auto segment = take_until(path, '/');
     take_until(segment, ';');
-    while (!segment.empty()) found.offer_pair(take_until(segment, ';'), name);
+    while (!segment.empty()) found.add_value_if_named(take_until(segment, ';'), name);
   }
   return found;
 }
@@ -213,21 +213,21 @@ std::size_t closing_brace(std::string_view text) {
   return text.npos;
 }
 
-OnlyValue find_parameter(const http::RequestHead& head, std::string_view name) {
-  OnlyValue found;
+UniqueValue find_parameter(const http::RequestHead& head, std::string_view name) {
+  UniqueValue found;
   std::string_view query = head.target;
   take_until(query, '?');
   for (std::size_t count = 1; !query.empty(); ++count) {
     const std::string_view parameter = take_until(query, '&');
     std::string_view value = parameter;
     const auto raw = take_until(value, '=');
-    const bool coded = raw.find_first_of("%+") != raw.npos;
-    const bool is_wanted = coded ? form_decode(raw) == name : raw == name;
+    const bool is_escaped = raw.find_first_of("%+") != raw.npos;
+    const bool is_wanted = is_escaped ? form_decode(raw) == name : raw == name;
     if (is_wanted)
-      found.offer_once(value);
+      found.add_unrepeatable_value(value);
     else if (has_similar_name(parameter, name))
-      found.note_look_alike();
-    if (is_wanted && count > parameters_of_apps) found.ambiguity = " follows too many other parameters";
+      found.mark_similar_name();
+    if (is_wanted && count > app_query_parameters_max) found.ambiguity = " follows too many other parameters";
     if (parameter.find(';') == parameter.npos) continue;
     // Some servers also split parameters at semicolons (HTML 4.01 B.2.2), and others drop a parameter that
     // contains one.
@@ -278,11 +278,11 @@ Result<Key::Part, std::string> Key::parse_source(std::string_view inside, const 
     if (inside == "body") return Part{Source::body, {}};
     if (!is_variable_name(inside)) return shown + " is not a variable; a variable is {name}";
     if (path == nullptr) return Part{Source::variable, {}};  // refused by the caller
-    const auto near = closest(inside, variables);
+    const auto suggestion = closest(inside, variables);
     return "the path has no variable " + shown +
-           (near.empty()
+           (suggestion.empty()
                 ? "; add " + shown + " to the path, or use {header:Name}, {query:name} or {cookie:name}"
-                : "; did you mean {" + near + "}?");
+                : "; did you mean {" + suggestion + "}?");
   }
   const auto kind = inside.substr(0, colon);
   const auto name = inside.substr(colon + 1);
@@ -311,9 +311,9 @@ Result<Key::Part, std::string> Key::parse_source(std::string_view inside, const 
     return Part{Source::json, std::string(name), 0, std::move(*pointer)};
   }
   const std::vector<std::string> kinds{"header", "query", "cookie", "param", "json"};
-  const auto near = closest(kind, kinds);
+  const auto suggestion = closest(kind, kinds);
   return shown + ": " + quote(kind) + " is not one of header, query, cookie, param, json" +
-         (near.empty() ? "" : "; did you mean {" + near + ":" + std::string(name) + "}?");
+         (suggestion.empty() ? "" : "; did you mean {" + suggestion + ":" + std::string(name) + "}?");
 }
 
 Result<Key, std::string> Key::parse(std::string_view text, const Path* path) {
@@ -365,7 +365,7 @@ std::string Key::name_of(const Part& part) {
   return {};
 }
 
-Found Key::add(const Part& part, const Message& message, std::string& out) {
+Found Key::append_part_value(const Part& part, const Message& message, std::string& out) {
   const http::RequestHead* const head = message.request;
   const auto bad = [&](const std::string& what) {
     out = "the " + name_of(part) + what;
@@ -375,13 +375,13 @@ Found Key::add(const Part& part, const Message& message, std::string& out) {
     out = name_of(part) + what;
     return Found::no;
   };
-  const auto take = [&](std::string_view value) {
+  const auto append_value = [&](std::string_view value) {
     const bool is_whole = part.source != Source::body || message.body.is_whole;
     if (const Found found = part.pattern ? part.pattern->narrow(value, is_whole) : Found::yes;
         found != Found::yes)
       return found == Found::bad ? bad(" is too expensive to search for " + quote(part.pattern->text()))
                                  : missing(" with a match of " + quote(part.pattern->text()));
-    if (part.source == Source::cookie && head != nullptr && is_disguised(value))
+    if (part.source == Source::cookie && head != nullptr && is_ambiguous_cookie_value(value))
       return bad(
           " has unnecessary quotes or escapes, or a comma or a space without quotes; percent-encode all "
           "punctuation and non-ASCII bytes, and nothing else");
@@ -392,28 +392,31 @@ Found Key::add(const Part& part, const Message& message, std::string& out) {
       out += value;
     return Found::yes;
   };
-  const auto take_decoded = [&](const std::optional<std::string>& value) {
+  const auto append_decoded = [&](const std::optional<std::string>& value) {
     if (!value) return bad(" contains a % that is not followed by two hex digits");
-    return is_utf8(*value) ? take(*value) : bad(" is not UTF-8");  // servers replace or drop such bytes
+    return is_utf8(*value) ? append_value(*value)
+                           : bad(" is not UTF-8");  // servers replace or drop such bytes
   };
-  const auto take_only = [&](const OnlyValue& found) {
+  const auto append_unique = [&](const UniqueValue& found) {
     if (!found.ambiguity.empty() && head != nullptr) return bad(std::string(found.ambiguity));
     if (!found.last) return missing();
-    if (part.source == Source::query) return take_decoded(form_decode(*found.last));
-    return part.source == Source::param ? take_decoded(http::percent_decode(*found.last)) : take(*found.last);
+    if (part.source == Source::query) return append_decoded(form_decode(*found.last));
+    return part.source == Source::param ? append_decoded(http::percent_decode(*found.last))
+                                        : append_value(*found.last);
   };
   const auto path = [head] { return path_of(head->target); };
   switch (part.source) {
     case Source::text: out += part.text; return Found::yes;
     case Source::variable: {
       const auto value = (*message.values)[part.variable];
-      return value.find('%') == value.npos ? take(value) : take_decoded(http::percent_decode(value));
+      return value.find('%') == value.npos ? append_value(value)
+                                           : append_decoded(http::percent_decode(value));
     }
-    case Source::header: return take_only(find_header(message, part.text));
+    case Source::header: return append_unique(find_header(message, part.text));
     case Source::header_key: {
       std::string text;
       const Found found = routes::header_key(*head, text);
-      if (found == Found::yes) return take(text);
+      if (found == Found::yes) return append_value(text);
       out = found == Found::no ? name_of(part) : std::move(text);
       return found;
     }
@@ -422,24 +425,25 @@ Found Key::add(const Part& part, const Message& message, std::string& out) {
         return bad(" ends with a dot");  // some servers remove it
       std::string host(head->authority);
       std::ranges::transform(host, host.begin(), http::lower);
-      return host.empty() ? missing() : take(host);
+      return host.empty() ? missing() : append_value(host);
     }
-    case Source::query: return take_only(find_parameter(*head, part.text));
+    case Source::query: return append_unique(find_parameter(*head, part.text));
     case Source::cookie:
-      return take_only(head != nullptr ? find_cookie(message, part.text)
-                                       : find_set_cookie(message, part.text));
-    case Source::param: return take_only(find_path_parameter(path(), part.text));
+      return append_unique(head != nullptr ? find_cookie(message, part.text)
+                                           : find_set_cookie(message, part.text));
+    case Source::param: return append_unique(find_path_parameter(path(), part.text));
     case Source::path:
-      return path().find('%') == std::string_view::npos ? take(path()) : take(normal_path(path()));
+      return path().find('%') == std::string_view::npos ? append_value(path())
+                                                        : append_value(normal_path(path()));
     case Source::whole_query:
-      return path().size() + 1 < head->target.size() ? take(head->target.substr(path().size() + 1))
+      return path().size() + 1 < head->target.size() ? append_value(head->target.substr(path().size() + 1))
                                                      : missing();
-    case Source::client: return take(message.client);
-    case Source::body: return take(message.body.text);
+    case Source::client: return append_value(message.client);
+    case Source::body: return append_value(message.body.text);
     case Source::json: {
       const JsonValue found =
           may_be_json(message.body.text) ? find_json(message.body.text, part.pointer) : JsonValue();
-      if (found.is_twice) return bad(", or an object around it, appears twice");
+      if (found.has_duplicate_name) return bad(", or an object around it, appears twice");
       if (found.has_look_alike && head != nullptr)
         return bad(", or an object around it, appears with a different spelling");
       if (found.is_valid && head != nullptr && !part.pointer.empty() &&
@@ -449,7 +453,7 @@ Found Key::add(const Part& part, const Message& message, std::string& out) {
       // that the app cannot parse has no key.
       if (!found.is_valid && head != nullptr && message.body.is_whole)
         return missing(" (the body is not a JSON object or array)");
-      return found.text.empty() ? missing() : take(found.text);
+      return found.text.empty() ? missing() : append_value(found.text);
     }
   }
   return Found::no;
@@ -459,8 +463,8 @@ bool Key::reads_same_path(const Message& one, const Message& other) const {
   return std::ranges::all_of(parts_, [&](const Part& part) {
     if (part.source != Source::variable && part.source != Source::path) return true;
     std::string first, second;
-    const Found found = add(part, one, first);
-    return found == add(part, other, second) && first == second;
+    const Found found = append_part_value(part, one, first);
+    return found == append_part_value(part, other, second) && first == second;
   });
 }
 
@@ -505,7 +509,7 @@ Found Key::make(const Message& message, std::string& out) const {
   out.clear();
   for (std::size_t i = 0; i < parts_.size(); ++i) {
     const std::size_t start = out.size();
-    if (const Found found = add(parts_[i], message, out); found != Found::yes) return found;
+    if (const Found found = append_part_value(parts_[i], message, out); found != Found::yes) return found;
     if (message.request == nullptr || i + 2 >= parts_.size() || parts_[i + 1].source != Source::text)
       continue;
     // A value must not contain the separator that follows it, or {a}:{b} would give the same key for a:b and

@@ -105,7 +105,7 @@ class Key {
   static Result<Part, std::string> parse_part(std::string_view inside, const Path*);
   static Result<Part, std::string> parse_source(std::string_view inside, const Path*);
   // Appends the part's value to `out`. On Found::no or Found::bad, `out` becomes the message, as in make().
-  static Found add(const Part&, const Message&, std::string& out);
+  static Found append_part_value(const Part&, const Message&, std::string& out);
   static std::string name_of(const Part&);
   std::vector<Part> parts_;
   unsigned sources_ = 0;  // a bit for each Source among the parts

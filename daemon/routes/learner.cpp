@@ -21,43 +21,45 @@ void add_event_data(std::string_view line, std::string& data) {
 Learner::Learner(std::span<const Key> templates, const http::ResponseHead& head)
     : templates_(templates),
       head_(head),
-      open_(head.status < 400 ? templates.size() : 0),
-      has_events_(http::is_event_stream(http::find(head.fields, http::Name::content_type).value_or(""))) {
-  std::iota(open_.begin(), open_.end(), 0);
+      pending_templates_(head.status < 400 ? templates.size() : 0),
+      is_event_stream_(
+          http::is_event_stream(http::find(head.fields, http::Name::content_type).value_or(""))) {
+  std::iota(pending_templates_.begin(), pending_templates_.end(), 0);
 }
 
 std::vector<Learner::Finding> Learner::read(std::string_view piece, bool is_last) {
-  const bool is_cut = piece.size() > limits::searched_bytes - text_.size();
-  text_.append(piece.substr(0, limits::searched_bytes - text_.size()));
+  const bool is_cut = piece.size() > limits::searched_bytes - body_start_.size();
+  body_start_.append(piece.substr(0, limits::searched_bytes - body_start_.size()));
   // Content-Length tells the client when it has the whole body, so the search must finish with that byte
   // rather than in a later call.
   is_last = is_last || head_.status == 101 ||
-            (head_.framing.kind == http::BodyKind::length && head_.framing.length == text_.size());
+            (head_.framing.kind == http::BodyKind::length && head_.framing.length == body_start_.size());
   std::vector<Finding> findings;
-  if (!has_events_) {
-    search({text_, is_last && !is_cut}, is_last || is_cut, findings);
+  if (!is_event_stream_) {
+    search({body_start_, is_last && !is_cut}, is_last || is_cut, findings);
     return findings;
   }
-  for (std::size_t end = 0; (end = text_.find_first_of("\r\n", line_)) != text_.npos; line_ = end + 1) {
-    if (end > line_) {
-      add_event_data(std::string_view(text_).substr(line_, end - line_), data_);
-    } else if (!data_.empty() &&
-               (text_[end] == '\r' || text_[end - 1] == '\n')) {  // an empty line, not the LF of CRLF
-      search({std::exchange(data_, {})}, false, findings);
+  for (std::size_t end = 0; (end = body_start_.find_first_of("\r\n", line_start_)) != body_start_.npos;
+       line_start_ = end + 1) {
+    if (end > line_start_) {
+      add_event_data(std::string_view(body_start_).substr(line_start_, end - line_start_), event_data_);
+    } else if (!event_data_.empty() && (body_start_[end] == '\r' ||
+                                        body_start_[end - 1] == '\n')) {  // an empty line, not the LF of CRLF
+      search({std::exchange(event_data_, {})}, false, findings);
     }
   }
-  if (is_cut) add_event_data(std::string_view(text_).substr(line_), data_);
-  search({is_cut ? std::string_view(data_) : "", false}, is_last || is_cut, findings);
+  if (is_cut) add_event_data(std::string_view(body_start_).substr(line_start_), event_data_);
+  search({is_cut ? std::string_view(event_data_) : "", false}, is_last || is_cut, findings);
   return findings;
 }
 
 void Learner::search(Body body, bool is_final, std::vector<Finding>& findings) {
-  std::erase_if(open_, [&](std::size_t index) {
+  std::erase_if(pending_templates_, [&](std::size_t index) {
     const Key& key = templates_[index];
     Finding finding{index, Found::bad, "the response is compressed"};
     if (!key.reads_body() || !is_encoded(head_.fields))
       finding.found = key.make({head_.fields, body}, finding.text);
-    const bool may_follow = has_events_ ? key.reads_body() : key.needs_more(body.text);
+    const bool may_follow = is_event_stream_ ? key.reads_body() : key.needs_more(body.text);
     if (finding.found == Found::no && may_follow && !is_final) return false;
     findings.push_back(std::move(finding));
     return true;

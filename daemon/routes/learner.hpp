@@ -28,19 +28,19 @@ class Learner {
   // says that the body has ended. Returns the findings of the templates whose search ended in this call. Only
   // the first limits::searched_bytes of the body are searched.
   [[nodiscard]] std::vector<Finding> read(std::string_view piece, bool is_last);
-  [[nodiscard]] bool is_done() const { return open_.empty(); }
+  [[nodiscard]] bool is_done() const { return pending_templates_.empty(); }
 
  private:
   void search(Body, bool is_final, std::vector<Finding>&);
 
   std::span<const Key> templates_;
   const http::ResponseHead& head_;
-  std::vector<std::size_t> open_;  // indices of the templates without a result yet
-  std::string text_;               // the start of the body
+  std::vector<std::size_t> pending_templates_;  // indices of the templates without a result yet
+  std::string body_start_;                      // the start of the body
   // Parser state for a response with server-sent events (HTML, "Parsing an event stream").
-  bool has_events_;
-  std::size_t line_ = 0;  // where the first incomplete line of `text_` begins
-  std::string data_;      // the data of the incomplete event
+  bool is_event_stream_;
+  std::size_t line_start_ = 0;  // where the first incomplete line of `body_start_` begins
+  std::string event_data_;      // the data of the incomplete event
 };
 
 }  // namespace ringside::routes

@@ -39,10 +39,11 @@ Result<Path, std::string> Path::parse(std::string_view text) {
   std::string_view last;
   while (!text.empty()) {
     const auto segment = take_segment(text);
-    if (path.rest_) return std::string(last) + " matches the rest of the path, so nothing can follow it";
+    if (path.matches_rest_)
+      return std::string(last) + " matches the rest of the path, so nothing can follow it";
     last = segment;
     if (segment == "**") {
-      path.rest_ = true;
+      path.matches_rest_ = true;
     } else if (segment == "*") {
       path.segments_.push_back({.literal = false, .text = {}});
     } else if (segment.find('*') != segment.npos) {
@@ -53,8 +54,8 @@ Result<Path, std::string> Path::parse(std::string_view text) {
     } else {
       if (!segment.starts_with('{') || segment.find_first_of("{}", 1) != segment.size() - 1)
         return quote(segment) + ": a variable must be a whole segment, e.g. /users/{id}/cart";
-      path.rest_ = segment.ends_with("...}");
-      const auto name = segment.substr(1, segment.size() - (path.rest_ ? 5 : 2));
+      path.matches_rest_ = segment.ends_with("...}");
+      const auto name = segment.substr(1, segment.size() - (path.matches_rest_ ? 5 : 2));
       if (!is_variable_name(name))
         return quote(name) +
                " is not a valid variable name: use letters, digits and _, and don't start with a digit";
@@ -65,7 +66,7 @@ Result<Path, std::string> Path::parse(std::string_view text) {
       path.segments_.push_back({.literal = false,
                                 .text = {},
                                 .variable = static_cast<int>(path.variables_.size()),
-                                .takes_rest = path.rest_});
+                                .takes_rest = path.matches_rest_});
       path.variables_.emplace_back(name);
     }
   }
@@ -76,14 +77,14 @@ bool Path::Segment::is(std::string_view other, Compare compare) const noexcept {
   return compare == Compare::exactly ? other == text : http::equals_ignore_case(other, normal);
 }
 
-std::span<const Path::Segment> Path::compared(Compare compare) const noexcept {
-  const bool ends_with_slash = !rest_ && segments_.back().literal && segments_.back().text.empty();
+std::span<const Path::Segment> Path::segments_to_compare(Compare compare) const noexcept {
+  const bool ends_with_slash = !matches_rest_ && segments_.back().literal && segments_.back().text.empty();
   return {segments_.data(), segments_.size() - (compare == Compare::loosely && ends_with_slash ? 1 : 0)};
 }
 
 bool Path::match(std::string_view path, Values& values, Compare compare) const noexcept {
   if (!path.starts_with('/')) return false;  // such as "*", the target of "OPTIONS *"
-  for (const Segment& wanted : compared(compare)) {
+  for (const Segment& wanted : segments_to_compare(compare)) {
     if (path.empty()) return false;
     const auto rest = path.substr(1);
     auto segment = take_segment(path);
@@ -92,17 +93,20 @@ bool Path::match(std::string_view path, Values& values, Compare compare) const n
     if (wanted.variable >= 0)
       values[static_cast<std::size_t>(wanted.variable)] = wanted.takes_rest ? rest : segment;
   }
-  return rest_ || path.empty() || (compare == Compare::loosely && path == "/");
+  return matches_rest_ || path.empty() || (compare == Compare::loosely && path == "/");
 }
 
 bool Path::covers(const Path& other, Compare compare) const noexcept {
-  const auto own = compared(compare), others = other.compared(compare);
-  if (rest_ ? others.size() < own.size() : other.rest_ || others.size() != own.size()) return false;
-  return std::equal(
-      own.begin(), own.end(), others.begin(), [compare](const Segment& mine, const Segment& theirs) {
-        if (!mine.literal) return !theirs.literal || !theirs.text.empty();
-        return theirs.literal && mine.is(compare == Compare::exactly ? theirs.text : theirs.normal, compare);
-      });
+  const auto own_segments = segments_to_compare(compare), others = other.segments_to_compare(compare);
+  if (matches_rest_ ? others.size() < own_segments.size()
+                    : other.matches_rest_ || others.size() != own_segments.size())
+    return false;
+  return std::equal(own_segments.begin(), own_segments.end(), others.begin(),
+                    [compare](const Segment& mine, const Segment& theirs) {
+                      if (!mine.literal) return !theirs.literal || !theirs.text.empty();
+                      return theirs.literal &&
+                             mine.is(compare == Compare::exactly ? theirs.text : theirs.normal, compare);
+                    });
 }
 
 }  // namespace ringside::routes

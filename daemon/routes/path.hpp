@@ -24,6 +24,7 @@ using Values = std::array<std::string_view, limits::route_variables>;
 // Whether the name consists of letters, digits and _, not starting with a digit.
 [[nodiscard]] bool is_variable_name(std::string_view name);
 
+// How strictly a path is compared with a template.
 enum class Compare : std::uint8_t {
   exactly,
   loosely,  // Ignores case and a trailing slash, as many routers do. The path must come from normal_path().
@@ -39,7 +40,7 @@ class Path {
   // Whether every path that matches `other` matches this one too.
   [[nodiscard]] bool covers(const Path& other, Compare = Compare::exactly) const noexcept;
   // Whether the template is /**.
-  [[nodiscard]] bool matches_all() const { return rest_ && segments_.empty(); }
+  [[nodiscard]] bool matches_all() const { return matches_rest_ && segments_.empty(); }
 
   // Makes match() ignore everything from the first semicolon in each segment.
   void ignore_parameters() { ignores_parameters_ = true; }
@@ -56,10 +57,10 @@ class Path {
 
     [[nodiscard]] bool is(std::string_view other, Compare) const noexcept;  // only for literal segments
   };
-  [[nodiscard]] std::span<const Segment> compared(Compare) const noexcept;
+  [[nodiscard]] std::span<const Segment> segments_to_compare(Compare) const noexcept;
 
   std::vector<Segment> segments_;
-  bool rest_ = false, ignores_parameters_ = false;
+  bool matches_rest_ = false, ignores_parameters_ = false;
   std::vector<std::string> variables_;
 };
 

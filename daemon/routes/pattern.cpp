@@ -13,11 +13,11 @@ namespace {
 // Counts the bytes that a search reads, and aborts the search after a few milliseconds' worth. Boost's own
 // limit allows seconds, which is too long for text that may come from a client.
 struct LimitedRead {
-  static constexpr std::size_t most = 64 * limits::searched_bytes;
+  static constexpr std::size_t max_reads = 64 * limits::searched_bytes;
   std::size_t* count = nullptr;
 
   const char& operator()(const char& byte) const {
-    if (++*count > most) throw std::runtime_error("too many steps");
+    if (++*count > max_reads) throw std::runtime_error("too many steps");
     return byte;
   }
 };

@@ -83,6 +83,7 @@ struct Rule {
   Heartbeat heartbeat{};
   [[nodiscard]] bool pins_keys() const { return pin || !learn.empty(); }
   [[nodiscard]] Millis pin_time() const { return pin.value_or(limits::learned_idle); }  // if pins_keys()
+  // Whether a request may switch its connection to another protocol, such as WebSocket.
   [[nodiscard]] bool takes_upgrades() const { return upgrade || pins_keys() || session; }
   friend bool operator==(const Rule&, const Rule&) = default;
 };

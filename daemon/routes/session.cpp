@@ -80,24 +80,29 @@ bool needs_secure(std::string_view cookie) {
          http::equals_ignore_case(attribute_of(cookie, {"SameSite", {}}), "None");
 }
 
-bool is_own_cookie(std::string_view text) {
+// Validates `NAME; ATTRIBUTES`, which configures ringside's own cookie: the one that it sets for apps without
+// a session id.
+bool is_valid_own_cookie_setting(std::string_view text) {
   const Pair name = split_pair(take_until(text, ';'));
   if (!name.name.empty() || !http::all_of(name.value, http::token_byte)) return false;
   while (!text.empty()) {
     const auto part = take_until(text, ';');
     if (is_flag(part, "Secure") || is_flag(part, "Partitioned")) continue;
     const Pair pair = split_pair(part);
-    const auto is_it = [&](const Attribute& each) { return http::equals_ignore_case(pair.name, each.name); };
-    if (std::ranges::none_of(attributes, is_it) || !http::all_of(pair.value, http::value_byte)) return false;
+    const auto is_same_attribute = [&](const Attribute& each) {
+      return http::equals_ignore_case(pair.name, each.name);
+    };
+    if (std::ranges::none_of(attributes, is_same_attribute) || !http::all_of(pair.value, http::value_byte))
+      return false;
   }
   return true;
 }
 
 std::string with_suffix(std::string_view value, std::string_view suffix) {
-  std::string marked(is_quoted(value) ? value.substr(0, value.size() - 1) : value);
-  marked.append(1, suffix_separator).append(suffix);
-  if (is_quoted(value)) marked += '"';
-  return marked;
+  std::string suffixed(is_quoted(value) ? value.substr(0, value.size() - 1) : value);
+  suffixed.append(1, suffix_separator).append(suffix);
+  if (is_quoted(value)) suffixed += '"';
+  return suffixed;
 }
 
 std::string without_suffix(std::string_view value) {
@@ -156,7 +161,7 @@ std::optional<Session> parse_session(std::string_view text) {
   const auto space = text.find(' ');
   const auto found = std::ranges::find(sources, text.substr(0, space));
   if (space == text.npos || found == sources.end()) return std::nullopt;
-  if (found == &sources.back() && !is_own_cookie(text.substr(space + 1))) return std::nullopt;
+  if (found == &sources.back() && !is_valid_own_cookie_setting(text.substr(space + 1))) return std::nullopt;
   return Session{static_cast<Source>(found - sources.begin()), std::string(text.substr(space + 1))};
 }
 
@@ -175,8 +180,8 @@ SuffixedId split_suffix(std::string_view value) noexcept {
   return {inner.substr(0, at - 1), suffix};
 }
 
-std::string join_suffix(const SuffixedId& marked) {
-  return marked.suffix.empty() ? std::string(marked.id) : with_suffix(marked.id, marked.suffix);
+std::string join_suffix(const SuffixedId& suffixed) {
+  return suffixed.suffix.empty() ? std::string(suffixed.id) : with_suffix(suffixed.id, suffixed.suffix);
 }
 
 std::vector<SuffixedId> session_ids(const http::RequestHead& head, const Session& session) {
@@ -225,7 +230,7 @@ void remove_own_cookies(http::RequestHead& head, std::span<const Session> sessio
 SuffixResult add_suffixes(http::ResponseHead& head, const Session& session, std::string_view suffix,
                           Store& store, std::span<const SuffixedId> kept) {
   assert(suffix.size() == session_suffix_length);
-  const auto marked_id = [&](std::string_view value) {
+  const auto suffixed_id = [&](std::string_view value) {
     const auto same = std::ranges::find_if(kept, [id = split_suffix(value).id](const SuffixedId& each) {
       return each.id == id && !each.suffix.empty();
     });
@@ -235,7 +240,7 @@ SuffixResult add_suffixes(http::ResponseHead& head, const Session& session, std:
   for (auto& field : head.fields) {
     if (is_id_header(session, field)) {
       if (field.value.empty()) continue;
-      field.value = store.emplace_front(marked_id(field.value));
+      field.value = store.emplace_front(suffixed_id(field.value));
       result = SuffixResult::yes;
     }
     if (session.source != Source::cookie || !http::equals_ignore_case(field.name, "set-cookie")) continue;
@@ -244,9 +249,9 @@ SuffixResult add_suffixes(http::ResponseHead& head, const Session& session, std:
     if (cookie.name != session.name || cookie.value.empty()) continue;
     if (cookie.name.size() + cookie.value.size() + 1 + session_suffix_length > cookie_bytes)
       return SuffixResult::too_long;
-    std::string marked(cookie.name);
-    marked.append("=").append(marked_id(cookie.value)).append(field.value.substr(end));
-    field.value = store.emplace_front(std::move(marked));
+    std::string suffixed(cookie.name);
+    suffixed.append("=").append(suffixed_id(cookie.value)).append(field.value.substr(end));
+    field.value = store.emplace_front(std::move(suffixed));
     result = SuffixResult::yes;
   }
   return result;

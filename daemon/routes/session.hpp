@@ -54,6 +54,7 @@ struct SuffixedId {
   friend bool operator==(const SuffixedId&, const SuffixedId&) = default;
 };
 
+// Owns the header values that these functions rewrite.
 using Store = std::forward_list<std::string>;
 
 // Splits "id~suffix" into its parts. `value` may be in double quotes, which enclose both parts.

@@ -52,7 +52,7 @@ constexpr std::array<std::string (*)(std::string_view), 6> server_steps{
     without_empty_segments};
 
 // Like segments_of(), but keeps empty segments and ".".
-std::vector<std::string> bare_segments(std::string_view path) {
+std::vector<std::string> trimmed_segments(std::string_view path) {
   constexpr std::string_view blanks = " \t\n\v\f\r";
   auto segments = split(without_parameters(path), '/');
   for (std::string& segment : segments) {
@@ -115,7 +115,7 @@ Result<std::vector<std::string>, std::string> readings_of(std::string_view path)
   if (path.find('\\') != path.npos) return std::string("has a backslash");
   // A leading "//" can be read as the start of a host name (RFC 3986 4.2).
   if (path.starts_with("//")) return std::string("begins with two slashes");
-  for (const std::string& segment : bare_segments(decoded_path(path)))
+  for (const std::string& segment : trimmed_segments(decoded_path(path)))
     if (segment == "." || segment == "..") return "has the segment " + quote(segment);
   std::vector<std::string> readings{normal_path(path)};
   for (const auto step : server_steps) {
@@ -156,34 +156,35 @@ std::string without_parameters(std::string_view path) {
 }
 
 std::vector<std::string> segments_of(std::string_view path) {
-  auto segments = bare_segments(path);
+  auto segments = trimmed_segments(path);
   std::erase_if(segments, [](const std::string& segment) { return segment.empty() || segment == "."; });
   return segments;
 }
 
 bool has_parent_segment(std::string_view target) {
   const auto path = path_of(target);
-  return !is_plain_path(path) && std::ranges::count(bare_segments(decoded_path(path)), "..") > 0;
+  return !is_plain_path(path) && std::ranges::count(trimmed_segments(decoded_path(path)), "..") > 0;
 }
 
-std::optional<std::string_view> behind_script_name(const http::Field& field, std::string_view target) {
+std::optional<std::string_view> target_after_script_name(const http::Field& field, std::string_view target) {
   if (!http::equals_ignore_case(field.name, "script_name")) return std::nullopt;
   const auto at = target.find(field.value);
   return at == target.npos ? std::nullopt : std::optional(target.substr(at + field.value.size()));
 }
 
 bool resembles(std::string_view name, std::string_view wanted) noexcept {
-  const auto folded = [](char c) {
+  const auto fold_character = [](char c) {
     return http::is_letter_or_digit(c) || (c & 0x80) != 0 ? http::lower(c) : '_';
   };
-  const auto begins = [&](std::string_view text) {
-    return std::ranges::equal(text.substr(0, wanted.size()), wanted, {}, folded, folded) &&
+  const auto begins_with_wanted = [&](std::string_view text) {
+    return std::ranges::equal(text.substr(0, wanted.size()), wanted, {}, fold_character, fold_character) &&
            (text.size() == wanted.size() || text[wanted.size()] == '[' || text[wanted.size()] == ']');
   };
   name = http::trim(name.substr(0, name.find('\0')));
-  if (begins(name)) return true;
+  if (begins_with_wanted(name)) return true;
   name = trimmed_name(name);
-  return begins(name) || begins(name.substr(std::min(name.find_first_not_of("[]"), name.size())));
+  return begins_with_wanted(name) ||
+         begins_with_wanted(name.substr(std::min(name.find_first_not_of("[]"), name.size())));
 }
 
 }  // namespace ringside::routes

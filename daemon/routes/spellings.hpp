@@ -44,7 +44,8 @@ namespace ringside::routes {
 // If the header is SCRIPT_NAME (RFC 3875 4.1.13) and its value occurs in the target, returns the part of the
 // target after that value. The app's server may strip everything before that part, because it trusts headers
 // that come from its own host.
-[[nodiscard]] std::optional<std::string_view> behind_script_name(const http::Field&, std::string_view target);
+[[nodiscard]] std::optional<std::string_view> target_after_script_name(const http::Field&,
+                                                                       std::string_view target);
 
 // Whether a server might treat `name`, the decoded name of a header, cookie or parameter, as `wanted`. Case
 // is ignored, and all punctuation characters are equivalent, as in CGI variables (RFC 3875 4.1.18). A name

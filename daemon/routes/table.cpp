@@ -1,3 +1,5 @@
+// Validates and compiles routes. A route's `turn` option controls how its requests share a key, and `pin`
+// keeps a key on one member while it is in use.
 #include "daemon/routes/table.hpp"
 
 #include <algorithm>
@@ -121,6 +123,7 @@ Result<CompiledRule, RuleError> compile_rule(const Rule& rule, std::size_t numbe
   return route;
 }
 
+// Whether `one` matches every HTTP method that `other` matches.
 bool takes_all_methods_of(const Rule& one, const Rule& other) {
   if (one.methods.empty()) return true;
   return !other.methods.empty() && std::ranges::all_of(other.methods, [&](const auto& method) {
@@ -153,12 +156,14 @@ Result<Table, std::vector<RuleError>> Table::compile(const Rules& rules) {
       faults.push_back(route.error());
       continue;
     }
-    const auto shade = std::ranges::find_if(table.rules_, [&](const CompiledRule& earlier) {
+    const auto shadowing_route = std::ranges::find_if(table.rules_, [&](const CompiledRule& earlier) {
       return earlier.path.covers(route->path) && takes_all_methods_of(earlier.rule, route->rule);
     });
-    if (shade != table.rules_.end())
+    if (shadowing_route != table.rules_.end())
       faults.push_back(
-          {i + 1, {}, "never matches: " + name_of(*shade) + " comes first and matches all of its requests"});
+          {i + 1,
+           {},
+           "never matches: " + name_of(*shadowing_route) + " comes first and matches all of its requests"});
     table.wants_client_ = table.wants_client_ || any_reads(route->keys, Key::Source::client);
     table.reads_paths_ = table.reads_paths_ || !route->path.matches_all() ||
                          any_reads(route->keys, Key::Source::path) ||

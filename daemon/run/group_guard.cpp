@@ -19,8 +19,8 @@ namespace {
 bool end_group(pid_t leader, int signal, Duration limit) {
   signal_group(leader, signal);
   const Instant until = Clock::now() + limit;
-  while (group_lives(leader) && Clock::now() < until) std::this_thread::sleep_for(Millis(10));
-  return !group_lives(leader);
+  while (is_group_alive(leader) && Clock::now() < until) std::this_thread::sleep_for(Millis(10));
+  return !is_group_alive(leader);
 }
 
 [[noreturn]] void guard_group(int pipe, int lock) {

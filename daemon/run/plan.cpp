@@ -25,8 +25,8 @@ config::Environment app_environment(const PlanInput& input, const Plan& plan) {
   const auto app = parse_address(plan.app);
   const bool has_port = app && !app->is_unix();
   for (const auto& [name, value] : input.environment) {
-    const bool kept = !name.starts_with("RINGSIDE_") || name == "RINGSIDE_CA_FILE";
-    if (kept && !(has_port && name == "PORT")) all.emplace_back(name, value);
+    const bool is_inherited = !name.starts_with("RINGSIDE_") || name == "RINGSIDE_CA_FILE";
+    if (is_inherited && !(has_port && name == "PORT")) all.emplace_back(name, value);
   }
   all.emplace_back("RINGSIDE_ADDR", plan.api);
   all.emplace_back("RINGSIDE_NODE_NAME", plan.name);
@@ -106,15 +106,15 @@ Result<Plan, std::string> make_plan(const PlanInput& input, const Ports& ports) 
 }
 
 Result<std::vector<std::string>, std::string> app_command(std::vector<std::string> words, const Plan& plan) {
-  constexpr std::string_view mark = "{port}";
+  constexpr std::string_view port_placeholder = "{port}";
   const auto app = parse_address(plan.app);
   for (std::string& word : words)
-    for (auto at = word.find(mark); at != word.npos; at = word.find(mark, at + 1)) {
+    for (auto at = word.find(port_placeholder); at != word.npos; at = word.find(port_placeholder, at + 1)) {
       if (at > 0 && word[at - 1] == '$') continue;
       if (!app || app->is_unix())
         return "the command has {port}, but app.address is " + plan.app +
                ", which has no port; remove one of them";
-      word.replace(at, mark.size(), std::to_string(app->port));
+      word.replace(at, port_placeholder.size(), std::to_string(app->port));
     }
   return words;
 }

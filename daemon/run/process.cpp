@@ -35,8 +35,8 @@ std::vector<char*> c_string_array(std::vector<std::string>& texts) {
 // because the kernel stops a background process group that reads from the terminal.
 bool redirect_streams(const std::string& output) {
   if (::isatty(STDIN_FILENO) == 1) {
-    const int nothing = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
-    if (nothing < 0 || ::dup2(nothing, STDIN_FILENO) < 0) return false;
+    const int dev_null = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
+    if (dev_null < 0 || ::dup2(dev_null, STDIN_FILENO) < 0) return false;
   }
   if (output.empty()) return true;
   const int file = ::open(output.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
@@ -104,11 +104,11 @@ void signal_group(pid_t leader, int number) {
   ::kill(-leader, number);
 }
 
-bool group_lives(pid_t leader) {
+bool is_group_alive(pid_t leader) {
   return ::kill(-leader, 0) == 0;
 }
 
-Descriptor take_signals(std::span<const int> numbers) {
+Descriptor open_signal_fd(std::span<const int> numbers) {
   sigset_t set;
   ::sigemptyset(&set);
   for (const int number : numbers) ::sigaddset(&set, number);
@@ -141,7 +141,7 @@ std::string host_name() {
   return ::gethostname(name.data(), name.size() - 1) != 0 || name[0] == 0 ? "node" : name.data();
 }
 
-std::string own_program() {
+std::string own_executable_path() {
   std::error_code ignored;
   const std::string found = std::filesystem::read_symlink("/proc/self/exe", ignored);
   // An upgrade may have replaced or removed the file. /proc/self/exe then still opens the running program.
@@ -155,10 +155,10 @@ bool port_is_free(std::uint16_t port) {
 }
 
 std::uint16_t free_port() {
-  int first_outgoing = 32'768;
-  std::ifstream("/proc/sys/net/ipv4/ip_local_port_range") >> first_outgoing;
-  const int low = first_outgoing > 12'000 ? 10'000 : 1'100;
-  const int high = first_outgoing > 12'000 ? first_outgoing - 1 : 65'535;
+  int first_ephemeral_port = 32'768;
+  std::ifstream("/proc/sys/net/ipv4/ip_local_port_range") >> first_ephemeral_port;
+  const int low = first_ephemeral_port > 12'000 ? 10'000 : 1'100;
+  const int high = first_ephemeral_port > 12'000 ? first_ephemeral_port - 1 : 65'535;
   std::random_device device;
   std::uniform_int_distribution<int> any(low, high);
   for (int i = 0; i < port_tries; ++i) {

@@ -34,12 +34,12 @@ struct Command {
 
 void signal_group(pid_t leader, int number);  // signals the child and the processes that it has started
 // Whether any process is left in the leader's process group.
-[[nodiscard]] bool group_lives(pid_t leader);
+[[nodiscard]] bool is_group_alive(pid_t leader);
 
 // Blocks these signals and returns a signalfd for them. Call it before starting any thread. This also works
 // in PID 1, which normally receives only signals that have a handler. start_process() unblocks the signals in
 // children.
-[[nodiscard]] Descriptor take_signals(std::span<const int> numbers);
+[[nodiscard]] Descriptor open_signal_fd(std::span<const int> numbers);
 // Reads the pending signals. On SIGCHLD, reaps each exited child (including adopted orphans) and calls
 // `ended` for it. Every other signal is passed to `other`.
 void read_signals(const Descriptor&, const std::function<void(pid_t, End)>& ended,
@@ -58,6 +58,6 @@ void poll_until(std::span<pollfd> sources, Instant deadline);
 [[nodiscard]] std::string host_name();  // this machine's host name, or "node" if there is none
 
 // Returns the path of the running executable, for starting another copy of it.
-[[nodiscard]] std::string own_program();
+[[nodiscard]] std::string own_executable_path();
 
 }  // namespace ringside::run

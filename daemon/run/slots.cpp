@@ -25,7 +25,7 @@ namespace ringside::run {
 namespace {
 
 using Json = nlohmann::ordered_json;
-using Folder = Result<std::string, std::string>;
+using FolderResult = Result<std::string, std::string>;
 
 std::string errno_text() {
   return std::strerror(errno);
@@ -33,7 +33,7 @@ std::string errno_text() {
 
 // Creates a folder that only this user can read. A symbolic link or another user's folder at `path` is
 // refused, because it could make this instance join that user's cluster.
-std::optional<std::string> make_private(const std::string& path) {
+std::optional<std::string> make_private_folder(const std::string& path) {
   if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST)
     return "the folder " + path + " cannot be created: " + errno_text();
   struct stat found{};
@@ -72,13 +72,13 @@ bool is_locked(const Descriptor& file) {
   return ::fcntl(file.get(), F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 }
 
-std::string file_of(const std::string& folder, int slot) {
+std::string slot_file_path(const std::string& folder, int slot) {
   return folder + "/" + std::to_string(slot) + ".json";
 }
 
 // Reads a slot's file. Returns nullopt unless a running instance has written a valid peer address to it.
 std::optional<Instance> read_instance(const std::string& folder, int slot) {
-  const Descriptor file = open_private(file_of(folder, slot), O_RDONLY);
+  const Descriptor file = open_private(slot_file_path(folder, slot), O_RDONLY);
   std::array<char, limits::slot_bytes> text{};
   const ssize_t size = file && is_locked(file) ? ::pread(file.get(), text.data(), text.size(), 0) : 0;
   if (size <= 0) return std::nullopt;
@@ -105,9 +105,9 @@ Result<Slot, std::string> Slot::take(const config::Environment& environment, con
   const std::string base = usable ? runtime + "/ringside" : "/tmp/ringside-" + std::to_string(::geteuid());
   const std::string folder = base + "/" + group;
   for (const std::string& each : {base, folder})
-    if (auto wrong = make_private(each)) return *wrong;
+    if (auto error_text = make_private_folder(each)) return *error_text;
   for (int number = 1; number <= limits::run_slots; ++number) {
-    const std::string path = file_of(folder, number);
+    const std::string path = slot_file_path(folder, number);
     Descriptor file = open_private(path, O_RDWR | O_CREAT);
     if (!file) return path + " cannot be opened: " + errno_text();
     if (!try_lock(file)) {
@@ -161,10 +161,10 @@ void Slot::write_seeds() {
   std::string text;
   for (const Instance& instance : instances()) text += instance.peer + "\n";
   if (text == seeds_) return;
-  const std::string fresh = seeds_file() + ".new";
-  const Descriptor file = open_private(fresh, O_WRONLY | O_CREAT | O_TRUNC);
+  const std::string temporary_path = seeds_file() + ".new";
+  const Descriptor file = open_private(temporary_path, O_WRONLY | O_CREAT | O_TRUNC);
   const bool written = file && ::write(file.get(), text.data(), text.size()) == std::ssize(text);
-  if (written && ::rename(fresh.c_str(), seeds_file().c_str()) == 0) seeds_ = text;
+  if (written && ::rename(temporary_path.c_str(), seeds_file().c_str()) == 0) seeds_ = text;
 }
 
 void Slot::drain_watch() const {
@@ -173,16 +173,17 @@ void Slot::drain_watch() const {
   }
 }
 
-Folder group_folder(const config::Environment& environment, const std::string& group) {
+FolderResult group_folder(const config::Environment& environment, const std::string& group) {
   std::string base = path_in(environment, "XDG_STATE_HOME");
   const std::string home = path_in(environment, "HOME");
   if (base.empty() && !home.empty()) base = home + "/.local/state";
   if (base.empty())
-    return Folder(Folder::in_place_error, "neither XDG_STATE_HOME nor HOME is set to an absolute path");
-  return Folder(Folder::in_place_value, base + "/ringside/" + group);
+    return FolderResult(FolderResult::in_place_error,
+                        "neither XDG_STATE_HOME nor HOME is set to an absolute path");
+  return FolderResult(FolderResult::in_place_value, base + "/ringside/" + group);
 }
 
-Folder state_folder(const config::Environment& environment, const std::string& group, int slot) {
+FolderResult state_folder(const config::Environment& environment, const std::string& group, int slot) {
   const auto shared = group_folder(environment, group);
   if (!shared) return shared;
   const std::string folder = *shared + "/" + std::to_string(slot);
@@ -191,8 +192,9 @@ Folder state_folder(const config::Environment& environment, const std::string& g
   if (!error && (::chmod(folder.c_str(), 0700) != 0 || ::access(folder.c_str(), W_OK) != 0))
     error = {errno, std::system_category()};
   if (error)
-    return Folder(Folder::in_place_error, "the folder " + folder + " cannot be created: " + error.message());
-  return Folder(Folder::in_place_value, folder);
+    return FolderResult(FolderResult::in_place_error,
+                        "the folder " + folder + " cannot be created: " + error.message());
+  return FolderResult(FolderResult::in_place_value, folder);
 }
 
 }  // namespace ringside::run

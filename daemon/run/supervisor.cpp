@@ -18,14 +18,14 @@ std::string describe(Child child, End end) {
 }
 
 void Supervisor::start(Instant now, Outbox& out) {
-  for (const Child child : children) begin(now, child, out);
+  for (const Child child : children) start_child(now, child, out);
 }
 
-void Supervisor::begin(Instant now, Child child, Outbox& out) {
-  Process& which = process(child);
-  which.up = true;
-  which.started = now;
-  which.restart_at = never;
+void Supervisor::start_child(Instant now, Child child, Outbox& out) {
+  Process& child_process = process(child);
+  child_process.up = true;
+  child_process.started = now;
+  child_process.restart_at = never;
   out.emplace_back(Start{child});
 }
 
@@ -44,15 +44,15 @@ void Supervisor::on_signal(Instant now, int number, Outbox& out) {
 
 void Supervisor::on_ended(Instant now, Child child, End end, Outbox& out) {
   process(child).up = false;
-  return child == Child::daemon ? daemon_ended(now, end, out) : app_ended(now, end, out);
+  return child == Child::daemon ? on_daemon_ended(now, end, out) : on_app_ended(now, end, out);
 }
 
-void Supervisor::daemon_ended(Instant now, End end, Outbox& out) {
+void Supervisor::on_daemon_ended(Instant now, End end, Outbox& out) {
   switch (phase_) {
     case Phase::running:
       if (schedule_restart(now, Child::daemon, end, out)) return;
       exit_code_ = daemon_failed;
-      if (!process(Child::app).up) return finish(out);
+      if (!process(Child::app).up) return exit_supervisor(out);
       phase_ = Phase::orphaned;
       deadline_ = now + settings_.grace;
       out.emplace_back(Say{describe(Child::daemon, end) + "; stopping the app in " +
@@ -62,14 +62,14 @@ void Supervisor::daemon_ended(Instant now, End end, Outbox& out) {
       if (end.code != 0) out.emplace_back(Say{describe(Child::daemon, end) + " instead of leaving"});
       return stop_app(now, out);
     case Phase::leaving:
-    case Phase::hurried: return finish(out);
+    case Phase::hurried: return exit_supervisor(out);
     case Phase::orphaned:
     case Phase::stopping:
     case Phase::over: return;
   }
 }
 
-void Supervisor::app_ended(Instant now, End end, Outbox& out) {
+void Supervisor::on_app_ended(Instant now, End end, Outbox& out) {
   switch (phase_) {
     case Phase::running:
       if (schedule_restart(now, Child::app, end, out)) return;
@@ -77,10 +77,10 @@ void Supervisor::app_ended(Instant now, End end, Outbox& out) {
       out.emplace_back(Say{describe(Child::app, end) + "; the daemon is leaving the cluster"});
       return stop_daemon(now, Phase::leaving, out);
     case Phase::draining: exit_code_ = end.code; return;
-    case Phase::orphaned: return finish(out);
+    case Phase::orphaned: return exit_supervisor(out);
     case Phase::stopping:
       if (!exit_code_) exit_code_ = end.code;
-      return finish(out);
+      return exit_supervisor(out);
     case Phase::leaving:
     case Phase::hurried:
     case Phase::over: return;
@@ -91,16 +91,18 @@ void Supervisor::app_ended(Instant now, End end, Outbox& out) {
 // that crashed or was killed is restarted even without --restart (unless it keeps crashing), because the app
 // is still intact and this host's clients are waiting for the daemon's port.
 bool Supervisor::schedule_restart(Instant now, Child child, End end, Outbox& out) {
-  Process& which = process(child);
-  const bool was_stable = now - which.started >= limits::restart_calm;
+  Process& child_process = process(child);
+  const bool was_stable = now - child_process.started >= limits::restart_calm;
   const bool has_crashed = child == Child::daemon && end.code > 128;
-  const bool keeps_crashing = !was_stable && 2 * which.restart_delay > limits::restart_pause_max;
+  const bool keeps_crashing = !was_stable && 2 * child_process.restart_delay > limits::restart_pause_max;
   if (!end.started || (!settings_.restart && (!has_crashed || keeps_crashing))) return false;
-  which.restart_delay = was_stable || which.restart_delay == Millis{0}
-                            ? Millis(limits::restart_pause)
-                            : std::min<Millis>(2 * which.restart_delay, limits::restart_pause_max);
-  which.restart_at = now + which.restart_delay;
-  out.emplace_back(Say{describe(child, end) + "; restarting it in " + print_duration(which.restart_delay)});
+  child_process.restart_delay =
+      was_stable || child_process.restart_delay == Millis{0}
+          ? Millis(limits::restart_pause)
+          : std::min<Millis>(2 * child_process.restart_delay, limits::restart_pause_max);
+  child_process.restart_at = now + child_process.restart_delay;
+  out.emplace_back(
+      Say{describe(child, end) + "; restarting it in " + print_duration(child_process.restart_delay)});
   return true;
 }
 
@@ -115,7 +117,7 @@ void Supervisor::stop_daemon(Instant now, Phase phase, Outbox& out) {
 }
 
 void Supervisor::stop_app(Instant now, Outbox& out) {
-  if (!process(Child::app).up) return finish(out);
+  if (!process(Child::app).up) return exit_supervisor(out);
   phase_ = Phase::stopping;
   deadline_ = now + settings_.drain_timeout;
   out.emplace_back(Signal{Child::app, SIGTERM});
@@ -147,7 +149,7 @@ void Supervisor::escalate_shutdown(Instant now, Outbox& out) {
 
 void Supervisor::on_deadline(Instant now, Outbox& out) {
   for (const Child child : children)
-    if (process(child).restart_at <= now) begin(now, child, out);
+    if (process(child).restart_at <= now) start_child(now, child, out);
   if (deadline_ <= now) escalate_shutdown(now, out);
 }
 
@@ -155,7 +157,7 @@ Instant Supervisor::next_deadline() const {
   return std::min({deadline_, processes_[0].restart_at, processes_[1].restart_at});
 }
 
-void Supervisor::finish(Outbox& out) {
+void Supervisor::exit_supervisor(Outbox& out) {
   phase_ = Phase::over;
   deadline_ = never;
   for (Process& each : processes_) each.restart_at = never;

@@ -84,14 +84,15 @@ class Supervisor {
   };
   Process& process(Child child) { return processes_[static_cast<std::size_t>(child)]; }
   // Starts the child.
-  void begin(Instant now, Child, Outbox&);
+  void start_child(Instant now, Child, Outbox&);
+  // Returns false if the child will not be restarted.
   bool schedule_restart(Instant now, Child, End, Outbox&);
-  void daemon_ended(Instant now, End, Outbox&);
-  void app_ended(Instant now, End, Outbox&);
+  void on_daemon_ended(Instant now, End, Outbox&);
+  void on_app_ended(Instant now, End, Outbox&);
   void stop_daemon(Instant now, Phase, Outbox&);
   void stop_app(Instant now, Outbox&);
   void escalate_shutdown(Instant now, Outbox&);
-  void finish(Outbox&);
+  void exit_supervisor(Outbox&);
 
   Settings settings_;
   Phase phase_ = Phase::running;

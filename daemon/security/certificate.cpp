@@ -21,14 +21,15 @@ constexpr long day_s = 24 * 3600;
 
 // Aborts if an OpenSSL call has failed, which happens only if OpenSSL runs out of memory or cannot get random
 // numbers.
-void must(bool done) {
+void abort_unless(bool done) {
   if (!done) std::abort();
 }
 
 Identity pem_of(X509* certificate, EVP_PKEY* key) {
   const BioPtr certificate_text(BIO_new(BIO_s_mem())), key_text(BIO_new(BIO_s_mem()));
-  must(certificate_text && PEM_write_bio_X509(certificate_text.get(), certificate) == 1);
-  must(key_text && PEM_write_bio_PrivateKey(key_text.get(), key, nullptr, nullptr, 0, nullptr, nullptr) == 1);
+  abort_unless(certificate_text && PEM_write_bio_X509(certificate_text.get(), certificate) == 1);
+  abort_unless(key_text &&
+               PEM_write_bio_PrivateKey(key_text.get(), key, nullptr, nullptr, 0, nullptr, nullptr) == 1);
   return {std::string(written_to(certificate_text.get())), std::string(written_to(key_text.get()))};
 }
 
@@ -36,24 +37,24 @@ void add_extension(X509* certificate, X509* issuer, int id, const char* value) {
   X509V3_CTX context;
   X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
   const ExtensionPtr extension(X509V3_EXT_conf_nid(nullptr, &context, id, value));
-  must(extension && X509_add_ext(certificate, extension.get(), -1) == 1);
+  abort_unless(extension && X509_add_ext(certificate, extension.get(), -1) == 1);
 }
 
 // Creates an unsigned certificate without extensions.
 CertificatePtr blank_certificate(EVP_PKEY* key, const std::string& name, int days) {
   CertificatePtr made(X509_new());
-  must(made != nullptr && key != nullptr);
+  abort_unless(made != nullptr && key != nullptr);
   auto serial = random_bytes<16>();
   serial[0] &= 0x7f;  // the serial number must be positive (RFC 5280 4.1.2.2)
   const NumberPtr number(BN_bin2bn(serial.data(), serial.size(), nullptr));
-  must(X509_set_version(made.get(), X509_VERSION_3) == 1 &&
-       BN_to_ASN1_INTEGER(number.get(), X509_get_serialNumber(made.get())) != nullptr &&
-       X509_gmtime_adj(X509_getm_notBefore(made.get()), -backdated_s) != nullptr &&
-       X509_gmtime_adj(X509_getm_notAfter(made.get()), days * day_s) != nullptr &&
-       X509_set_pubkey(made.get(), key) == 1 &&
-       X509_NAME_add_entry_by_txt(X509_get_subject_name(made.get()), "CN", MBSTRING_UTF8,
-                                  reinterpret_cast<const unsigned char*>(name.data()),
-                                  static_cast<int>(name.size()), -1, 0) == 1);
+  abort_unless(X509_set_version(made.get(), X509_VERSION_3) == 1 &&
+               BN_to_ASN1_INTEGER(number.get(), X509_get_serialNumber(made.get())) != nullptr &&
+               X509_gmtime_adj(X509_getm_notBefore(made.get()), -backdated_s) != nullptr &&
+               X509_gmtime_adj(X509_getm_notAfter(made.get()), days * day_s) != nullptr &&
+               X509_set_pubkey(made.get(), key) == 1 &&
+               X509_NAME_add_entry_by_txt(X509_get_subject_name(made.get()), "CN", MBSTRING_UTF8,
+                                          reinterpret_cast<const unsigned char*>(name.data()),
+                                          static_cast<int>(name.size()), -1, 0) == 1);
   return made;
 }
 
@@ -67,11 +68,11 @@ bool is_ipv4(const std::string& name) {
 Identity make_authority(const std::string& name, int days) {
   const KeyPtr key(EVP_EC_gen("P-256"));
   const auto made = blank_certificate(key.get(), name, days);
-  must(X509_set_issuer_name(made.get(), X509_get_subject_name(made.get())) == 1);
+  abort_unless(X509_set_issuer_name(made.get(), X509_get_subject_name(made.get())) == 1);
   add_extension(made.get(), made.get(), NID_basic_constraints, "critical,CA:TRUE,pathlen:0");
   add_extension(made.get(), made.get(), NID_key_usage, "critical,keyCertSign,cRLSign");
   add_extension(made.get(), made.get(), NID_subject_key_identifier, "hash");
-  must(X509_sign(made.get(), key.get(), EVP_sha256()) > 0);
+  abort_unless(X509_sign(made.get(), key.get(), EVP_sha256()) > 0);
   return pem_of(made.get(), key.get());
 }
 
@@ -83,7 +84,7 @@ Result<Identity, std::string> make_member(const Identity& authority, const std::
     return std::string("the CA key does not match its certificate");
   const KeyPtr key(EVP_EC_gen("P-256"));
   const auto made = blank_certificate(key.get(), name, days);
-  must(X509_set_issuer_name(made.get(), X509_get_subject_name(issuer.get())) == 1);
+  abort_unless(X509_set_issuer_name(made.get(), X509_get_subject_name(issuer.get())) == 1);
   add_extension(made.get(), issuer.get(), NID_basic_constraints, "critical,CA:FALSE");
   add_extension(made.get(), issuer.get(), NID_key_usage, "critical,digitalSignature");
   add_extension(made.get(), issuer.get(), NID_ext_key_usage, "serverAuth,clientAuth");
@@ -91,7 +92,7 @@ Result<Identity, std::string> make_member(const Identity& authority, const std::
   const std::string names = "DNS:" + name + (is_ipv4(name) ? ",IP:" + name : "");
   add_extension(made.get(), issuer.get(), NID_subject_alt_name, names.c_str());
   add_extension(made.get(), issuer.get(), NID_authority_key_identifier, "keyid");
-  must(X509_sign(made.get(), issuer_key.get(), EVP_sha256()) > 0);
+  abort_unless(X509_sign(made.get(), issuer_key.get(), EVP_sha256()) > 0);
   return pem_of(made.get(), key.get());
 }
 

@@ -24,13 +24,13 @@
 namespace ringside::security {
 namespace {
 
-std::string octal(mode_t mode) {
+std::string octal_mode(mode_t mode) {
   std::string text = "0000";
   for (std::size_t i = 0; i < 3; ++i) text[3 - i] = static_cast<char>('0' + (mode >> (3 * i) & 7));
   return text;
 }
 
-std::string cannot_read(const std::string& path, const std::string& cause) {
+std::string read_error(const std::string& path, const std::string& cause) {
   return "cannot read " + path + ": " + cause;
 }
 
@@ -40,13 +40,13 @@ std::string owner_hint(const std::string& path) {
   struct stat info{};
   if (::stat(path.c_str(), &info) != 0) return "";
   const std::string user = std::to_string(::geteuid()), owner = std::to_string(info.st_uid);
-  return "; it belongs to user " + owner + " with mode " + octal(info.st_mode) +
+  return "; it belongs to user " + owner + " with mode " + octal_mode(info.st_mode) +
          ", and this process is user " + user + ": run ringside as user " + owner + ", or let user " + user +
          " read the file";
 }
 
 // Waits until `fd` can be read. Only a pipe can block; files are always readable.
-bool readable(int fd, Instant deadline) {
+bool wait_until_readable(int fd, Instant deadline) {
   pollfd wanted{fd, POLLIN, 0};
   for (;;) {
     const auto left = std::chrono::ceil<Millis>(deadline - Clock::now()).count();
@@ -60,12 +60,12 @@ Result<SecretText, std::string> read_all(int fd, const std::string& path) {
   std::string text(limits::secret_file_bytes + 1, '\0');
   std::size_t size = 0;
   while (size < text.size()) {
-    if (!readable(fd, deadline))
-      return cannot_read(path,
-                         "its other end was not closed within " + print_duration(limits::secret_pipe_time));
+    if (!wait_until_readable(fd, deadline))
+      return read_error(path,
+                        "its other end was not closed within " + print_duration(limits::secret_pipe_time));
     const auto count = ::read(fd, text.data() + size, text.size() - size);
     if (count < 0 && errno == EINTR) continue;
-    if (count < 0) return cannot_read(path, std::strerror(errno));
+    if (count < 0) return read_error(path, std::strerror(errno));
     if (count == 0) break;
     size += static_cast<std::size_t>(count);
   }
@@ -76,11 +76,11 @@ Result<SecretText, std::string> read_all(int fd, const std::string& path) {
   return SecretText{std::move(text)};
 }
 
-Result<SecretText, std::string> read_open(int fd, const std::string& path, bool secret) {
+Result<SecretText, std::string> read_open_file(int fd, const std::string& path, bool secret) {
   struct stat info{};
   struct statvfs mount{};
-  if (::fstat(fd, &info) != 0 || ::fstatvfs(fd, &mount) != 0) return cannot_read(path, std::strerror(errno));
-  if (!S_ISREG(info.st_mode) && !S_ISFIFO(info.st_mode)) return cannot_read(path, "it is not a file");
+  if (::fstat(fd, &info) != 0 || ::fstatvfs(fd, &mount) != 0) return read_error(path, std::strerror(errno));
+  if (!S_ISREG(info.st_mode) && !S_ISFIFO(info.st_mode)) return read_error(path, "it is not a file");
   if (auto fault = check_secret_mode(info.st_mode, (mount.f_flag & ST_RDONLY) != 0, path);
       secret && !fault.empty())
     return fault;
@@ -89,8 +89,8 @@ Result<SecretText, std::string> read_open(int fd, const std::string& path, bool 
 
 Result<SecretText, std::string> open_and_read(const std::string& path, bool secret) {
   const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  if (fd < 0) return cannot_read(path, std::strerror(errno) + (errno == EACCES ? owner_hint(path) : ""));
-  auto read = read_open(fd, path, secret);
+  if (fd < 0) return read_error(path, std::strerror(errno) + (errno == EACCES ? owner_hint(path) : ""));
+  auto read = read_open_file(fd, path, secret);
   ::close(fd);
   return read;
 }
@@ -98,9 +98,9 @@ Result<SecretText, std::string> open_and_read(const std::string& path, bool secr
 }  // namespace
 
 std::string check_secret_mode(mode_t mode, bool read_only_mount, const std::string& path) {
-  constexpr mode_t others_may = S_IRWXO | S_IWGRP;
-  if (read_only_mount || (mode & others_may) == 0) return "";
-  return path + " has the mode " + octal(mode) + ": others on this machine can " +
+  constexpr mode_t unsafe_bits = S_IRWXO | S_IWGRP;
+  if (read_only_mount || (mode & unsafe_bits) == 0) return "";
+  return path + " has the mode " + octal_mode(mode) + ": others on this machine can " +
          ((mode & S_IROTH) != 0 ? "read" : "change") + " the secret; chmod 0600 " + path +
          " (0640 to share it with its group)";
 }

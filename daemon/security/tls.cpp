@@ -117,14 +117,14 @@ boost::system::error_code make_error_code(TlsErrc code) noexcept {
 }
 
 // How the other side authenticates.
-enum class Proof : std::uint8_t {
+enum class Authentication : std::uint8_t {
   keys,
   certificates,
   server,  // as in https://: only the accepting side has a certificate
 };
 
 struct Tls::Impl {
-  Proof proof = Proof::keys;
+  Authentication authentication = Authentication::keys;
   ContextPtr client{}, server{};
   ClusterKeys keys{};      // empty if certificates are used
   std::string instance{};  // random id, sent as SNI to detect that a node dials itself (decisions/0040)
@@ -133,7 +133,7 @@ struct Tls::Impl {
 
 struct TlsSession::Impl {
   Impl(std::shared_ptr<const Tls::Impl> owner, SSL_CTX* context, std::string wanted)
-      : tls(std::move(owner)), ssl(SSL_new(context)), expected(std::move(wanted)) {
+      : tls(std::move(owner)), ssl(SSL_new(context)), expected_name(std::move(wanted)) {
     if (!ssl) std::abort();  // out of memory
     in = BIO_new(BIO_s_mem());
     out = BIO_new(BIO_s_mem());
@@ -142,27 +142,27 @@ struct TlsSession::Impl {
     SSL_set_app_data(ssl.get(), this);
   }
 
-  void advance() {
+  void advance_handshake() {
     if (state != State::handshake) return;
     ERR_clear_error();
     const int result = SSL_do_handshake(ssl.get());
-    if (result == 1) return finish();
-    if (SSL_get_error(ssl.get(), result) != SSL_ERROR_WANT_READ) fail(cause());
+    if (result == 1) return verify_peer_and_open();
+    if (SSL_get_error(ssl.get(), result) != SSL_ERROR_WANT_READ) fail(last_error_code());
   }
 
   // After the handshake, checks the other side's identity and the agreed protocol, and opens the session.
-  void finish() {
-    if (tls->proof == Proof::server) {  // HTTPS needs no checks beyond those of OpenSSL
+  void verify_peer_and_open() {
+    if (tls->authentication == Authentication::server) {  // HTTPS needs no checks beyond those of OpenSSL
       state = State::open;
       return;
     }
-    if (tls->proof == Proof::keys) {
+    if (tls->authentication == Authentication::keys) {
       if (SSL_session_reused(ssl.get()) != 1) return fail(TlsErrc::unverified);
     } else {
       const CertificatePtr shown(SSL_get1_peer_certificate(ssl.get()));
       if (!shown || SSL_get_verify_result(ssl.get()) != X509_V_OK) return fail(TlsErrc::unverified);
       names = dns_names(shown.get());
-      if (!expected.empty() && !contains_name(names, expected)) return fail(TlsErrc::wrong_name);
+      if (!expected_name.empty() && !contains_name(names, expected_name)) return fail(TlsErrc::wrong_name);
     }
     const unsigned char* chosen = nullptr;
     unsigned int size = 0;
@@ -175,12 +175,13 @@ struct TlsSession::Impl {
   }
 
   // Translates OpenSSL's last error to a TlsErrc.
-  TlsErrc cause() {
+  TlsErrc last_error_code() {
     if (fault) return *fault;
     const auto code = ERR_peek_error();
     if (ERR_GET_LIB(code) == ERR_LIB_SSL) {
       const int reason = ERR_GET_REASON(code);
-      // check_instance() sends this alert if the SNI is the server's own id, so this node has dialled itself.
+      // refuse_own_client_hello() sends this alert if the SNI is the server's own id, so this node has
+      // dialled itself.
       if (reason == SSL_R_TLSV1_UNRECOGNIZED_NAME) return TlsErrc::oneself;
       if (reason >= SSL_AD_REASON_OFFSET) return TlsErrc::refused;  // the other side sent an alert
       switch (reason) {
@@ -195,7 +196,7 @@ struct TlsSession::Impl {
         case SSL_R_BINDER_DOES_NOT_VERIFY:
         case SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM:
         case SSL_R_NO_SHARED_CIPHER:
-          return tls->proof == Proof::server ? TlsErrc::untrusted : TlsErrc::unverified;
+          return tls->authentication == Authentication::server ? TlsErrc::untrusted : TlsErrc::unverified;
         case SSL_R_NO_APPLICATION_PROTOCOL: return TlsErrc::no_protocol;
         default: break;
       }
@@ -217,15 +218,15 @@ struct TlsSession::Impl {
   SslPtr ssl;
   BIO* in = nullptr;  // `ssl` owns `in` and `out`
   BIO* out = nullptr;
-  std::string expected;  // the name that the other side's certificate must have; empty: any
+  std::string expected_name;  // the name that the other side's certificate must have; empty: any
   State state = State::handshake;
   Protocol protocol = Protocol::http2;
   boost::system::error_code error;
-  std::optional<TlsErrc> fault;    // set by a handshake callback; more precise than OpenSSL's error
-  std::string detail;              // the cause of `error`, for the log
-  std::string peers_key;           // id of the cluster key that the other side offered
-  std::vector<std::string> names;  // the DNS names in the other side's certificate
-  std::uint64_t written = 0;       // records sent with the current traffic key
+  std::optional<TlsErrc> fault;       // set by a handshake callback; more precise than OpenSSL's error
+  std::string detail;                 // the cause of `error`, for the log
+  std::string peer_key_id;            // id of the cluster key that the other side offered
+  std::vector<std::string> names;     // the DNS names in the other side's certificate
+  std::uint64_t records_written = 0;  // records sent with the current traffic key
 };
 
 namespace {
@@ -236,7 +237,8 @@ TlsSession::Impl& session_of(const SSL* ssl) {
 
 // OpenSSL calls this on the dialling side to get the pre-shared key. After a HelloRetryRequest, `digest` is
 // the hash that the server chose. The key works only with SHA-256, so any other hash fails the handshake.
-int use_key(SSL* ssl, const EVP_MD* digest, const unsigned char** id, std::size_t* size, SSL_SESSION** out) {
+int provide_client_psk(SSL* ssl, const EVP_MD* digest, const unsigned char** id, std::size_t* size,
+                       SSL_SESSION** out) {
   const ClusterKey& key = session_of(ssl).tls->keys.front();
   if (digest != nullptr && EVP_MD_get_type(digest) != NID_sha256) return 0;
   *out = psk_session(ssl, key);
@@ -248,7 +250,7 @@ int use_key(SSL* ssl, const EVP_MD* digest, const unsigned char** id, std::size_
 // OpenSSL calls this on the accepting side to find the cluster key whose id the client has offered. For an
 // unknown id, OpenSSL falls back to a certificate handshake, which fails because this server has no
 // certificate.
-int find_key(SSL* ssl, const unsigned char* id, std::size_t size, SSL_SESSION** out) {
+int find_server_psk(SSL* ssl, const unsigned char* id, std::size_t size, SSL_SESSION** out) {
   auto& session = session_of(ssl);
   const std::string_view wanted(reinterpret_cast<const char*>(id), size);
   const auto key = std::ranges::find(session.tls->keys, wanted, &ClusterKey::id);
@@ -257,10 +259,10 @@ int find_key(SSL* ssl, const unsigned char* id, std::size_t size, SSL_SESSION** 
     session.fault = TlsErrc::unknown_key;
     const bool shown =
         wanted.size() <= 16 && std::ranges::all_of(wanted, [](char c) { return c > 0x20 && c < 0x7f; });
-    session.peers_key = shown ? wanted : "not one of ringside's";
+    session.peer_key_id = shown ? wanted : "not one of ringside's";
     return 1;
   }
-  session.peers_key = key->id;
+  session.peer_key_id = key->id;
   *out = psk_session(ssl, *key);
   return *out == nullptr ? 0 : 1;
 }
@@ -268,7 +270,7 @@ int find_key(SSL* ssl, const unsigned char* id, std::size_t size, SSL_SESSION** 
 // Runs on the accepting side, and refuses a ClientHello that comes from this same process. Otherwise an
 // attacker could reflect a member's connection back to it, and the member would mistake itself for a peer
 // (the Selfie attack on PSKs).
-int check_instance(SSL* ssl, int*, void*) {
+int refuse_own_client_hello(SSL* ssl, int*, void*) {
   auto& session = session_of(ssl);
   const char* name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
   if (name == nullptr || session.tls->instance != name) return SSL_TLSEXT_ERR_OK;
@@ -308,7 +310,7 @@ ContextPtr new_context(const SSL_METHOD* method) {
   return made;
 }
 
-Tls::Impl for_members() {
+Tls::Impl new_member_contexts() {
   Tls::Impl impl;
   impl.client = new_context(TLS_client_method());
   impl.server = new_context(TLS_server_method());
@@ -317,7 +319,7 @@ Tls::Impl for_members() {
   constexpr std::array<unsigned char, 8> id_context = {'r', 'i', 'n', 'g', 's', 'i', 'd', 'e'};
   SSL_CTX_set_session_id_context(impl.server.get(), id_context.data(), id_context.size());
   SSL_CTX_set_alpn_select_cb(impl.server.get(), choose_protocol, nullptr);
-  SSL_CTX_set_tlsext_servername_callback(impl.server.get(), check_instance);
+  SSL_CTX_set_tlsext_servername_callback(impl.server.get(), refuse_own_client_hello);
   impl.instance = hex(random_bytes<16>()) + ".ringside";
   return impl;
 }
@@ -334,17 +336,18 @@ std::vector<CertificatePtr> all_certificates(BIO* bio) {
 std::string load_certificate(SSL_CTX* context, const CertificateFiles& files, const std::string& name) {
   ERR_clear_error();
   const auto cert = reader(files.cert);
-  const CertificatePtr own = next_certificate(cert.get());
-  if (!own) return files.cert_file + " contains no PEM certificate (" + first_openssl_error() + ")";
+  const CertificatePtr leaf_certificate = next_certificate(cert.get());
+  if (!leaf_certificate)
+    return files.cert_file + " contains no PEM certificate (" + first_openssl_error() + ")";
   const KeyPtr private_key = read_private_key(files.key);
   if (!private_key && files.key.find("ENCRYPTED") != files.key.npos)
     return files.key_file + " is protected by a passphrase, which a daemon cannot enter; `openssl pkey -in " +
            files.key_file + " -out NEW` removes it";
   if (!private_key) return files.key_file + " contains no PEM private key (" + first_openssl_error() + ")";
-  if (!name.empty() && !contains_name(dns_names(own.get()), name))
+  if (!name.empty() && !contains_name(dns_names(leaf_certificate.get()), name))
     return files.cert_file + " is not for this member: no DNS name in it is its node.name, " + name +
            "; `ringside cert node " + name + "` creates one";
-  if (SSL_CTX_use_certificate(context, own.get()) != 1)
+  if (SSL_CTX_use_certificate(context, leaf_certificate.get()) != 1)
     return files.cert_file + " cannot be used: " + first_openssl_error();
   for (const auto& each : all_certificates(cert.get())) SSL_CTX_add1_chain_cert(context, each.get());
   if (SSL_CTX_use_PrivateKey(context, private_key.get()) != 1 || SSL_CTX_check_private_key(context) != 1)
@@ -365,11 +368,11 @@ std::string load_trusted_cas(SSL_CTX* context, const std::string& ca, const std:
 // ringside detects the protocol from the client's first bytes, as it does without TLS.
 int choose_http(SSL*, const unsigned char** out, unsigned char* size, const unsigned char* offered,
                 unsigned int offered_size, void*) {
-  constexpr std::string_view spoken("\x02h2\x08http/1.1", 12);
+  constexpr std::string_view supported("\x02h2\x08http/1.1", 12);
   unsigned char* chosen = nullptr;
   const int found =
-      SSL_select_next_proto(&chosen, size, reinterpret_cast<const unsigned char*>(spoken.data()),
-                            static_cast<unsigned int>(spoken.size()), offered, offered_size);
+      SSL_select_next_proto(&chosen, size, reinterpret_cast<const unsigned char*>(supported.data()),
+                            static_cast<unsigned int>(supported.size()), offered, offered_size);
   *out = chosen;
   return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
 }
@@ -402,7 +405,7 @@ TlsSession::~TlsSession() = default;
 void TlsSession::receive(std::string_view ciphertext) {
   if (impl_->state == State::failed || impl_->state == State::ended) return;
   BIO_write(impl_->in, ciphertext.data(), static_cast<int>(ciphertext.size()));
-  impl_->advance();
+  impl_->advance_handshake();
 }
 
 std::size_t TlsSession::read(char* to, std::size_t room) {
@@ -413,7 +416,7 @@ std::size_t TlsSession::read(char* to, std::size_t room) {
   switch (SSL_get_error(impl_->ssl.get(), 0)) {
     case SSL_ERROR_WANT_READ: break;
     case SSL_ERROR_ZERO_RETURN: impl_->state = State::ended; break;
-    default: impl_->fail(impl_->cause()); break;
+    default: impl_->fail(impl_->last_error_code()); break;
   }
   return 0;
 }
@@ -423,12 +426,12 @@ void TlsSession::write(std::string_view plaintext) {
   ERR_clear_error();
   constexpr std::size_t record_bytes = 16 * 1024;
   const std::uint64_t records = (plaintext.size() + record_bytes - 1) / record_bytes;
-  if (impl_->written + records > impl_->tls->records_per_key &&
+  if (impl_->records_written + records > impl_->tls->records_per_key &&
       SSL_version(impl_->ssl.get()) == TLS1_3_VERSION) {
     SSL_key_update(impl_->ssl.get(), SSL_KEY_UPDATE_NOT_REQUESTED);
-    impl_->written = 0;
+    impl_->records_written = 0;
   }
-  impl_->written += records;
+  impl_->records_written += records;
   std::size_t count = 0;
   if (SSL_write_ex(impl_->ssl.get(), plaintext.data(), plaintext.size(), &count) != 1)
     impl_->fail(TlsErrc::broken);
@@ -441,7 +444,7 @@ void TlsSession::end() {
 }
 
 void TlsSession::take_output(std::string& ciphertext) {
-  impl_->advance();  // on the dialling side, the first call produces the ClientHello
+  impl_->advance_handshake();  // on the dialling side, the first call produces the ClientHello
   const std::string_view bytes = written_to(impl_->out);
   if (bytes.empty()) return;
   ciphertext += bytes;
@@ -464,15 +467,15 @@ const std::vector<std::string>& TlsSession::peer_names() const noexcept {
 std::string TlsSession::why() const {
   // The standard messages for these errors give advice about cluster keys, which doesn't apply to an HTTPS
   // server.
-  if (impl_->tls->proof == Proof::server && SSL_is_server(impl_->ssl.get()) == 0) {
+  if (impl_->tls->authentication == Authentication::server && SSL_is_server(impl_->ssl.get()) == 0) {
     if (impl_->error == TlsErrc::not_tls)
       return "the server does not speak TLS; use http://, or another port";
     if (impl_->error == TlsErrc::refused || impl_->error == TlsErrc::oneself)
       return "the server refused the TLS connection; its log says why";
   }
   std::string text = impl_->error.message();
-  if (impl_->error == TlsErrc::unknown_key) text += "; the id of its key is " + impl_->peers_key;
-  if (!impl_->expected.empty()) text += "; expected " + impl_->expected;
+  if (impl_->error == TlsErrc::unknown_key) text += "; the id of its key is " + impl_->peer_key_id;
+  if (!impl_->expected_name.empty()) text += "; expected " + impl_->expected_name;
   if (!impl_->detail.empty()) text += " (" + impl_->detail + ")";
   return text;
 }
@@ -498,17 +501,17 @@ TlsSessionPtr Tls::accept() const {
 }
 
 TlsPtr Tls::with_keys(ClusterKeys keys, std::uint64_t records_per_key) {
-  auto impl = for_members();
+  auto impl = new_member_contexts();
   impl.keys = std::move(keys);
   impl.records_per_key = records_per_key;
-  SSL_CTX_set_psk_use_session_callback(impl.client.get(), use_key);
-  SSL_CTX_set_psk_find_session_callback(impl.server.get(), find_key);
+  SSL_CTX_set_psk_use_session_callback(impl.client.get(), provide_client_psk);
+  SSL_CTX_set_psk_find_session_callback(impl.server.get(), find_server_psk);
   return std::make_shared<const Tls>(std::move(impl));
 }
 
 Result<TlsPtr, std::string> Tls::with_certificates(const CertificateFiles& files, const std::string& name) {
-  auto impl = for_members();
-  impl.proof = Proof::certificates;
+  auto impl = new_member_contexts();
+  impl.authentication = Authentication::certificates;
   for (SSL_CTX* context : {impl.client.get(), impl.server.get()}) {
     if (auto fault = load_certificate(context, files, name); !fault.empty()) return fault;
     if (auto fault = load_trusted_cas(context, files.ca, files.ca_file); !fault.empty()) return fault;
@@ -517,7 +520,7 @@ Result<TlsPtr, std::string> Tls::with_certificates(const CertificateFiles& files
 }
 
 Result<TlsPtr, std::string> Tls::for_https_server(const CertificateFiles& files) {
-  Tls::Impl impl{.proof = Proof::server};
+  Tls::Impl impl{.authentication = Authentication::server};
   impl.server = new_http_context(TLS_server_method());
   SSL_CTX_set_alpn_select_cb(impl.server.get(), choose_http, nullptr);
   SSL_CTX_set_info_callback(impl.server.get(), end_at_renegotiation);
@@ -528,7 +531,7 @@ Result<TlsPtr, std::string> Tls::for_https_server(const CertificateFiles& files)
 // Trusts the system's CAs. The release archive and the container image include Debian's build of OpenSSL,
 // whose default CA folder doesn't exist on other distributions, so their usual CA bundles are tried as a
 // fallback.
-static void trust_system(SSL_CTX* context) {
+static void trust_system_cas(SSL_CTX* context) {
   SSL_CTX_set_default_verify_paths(context);
   if (::access(X509_get_default_cert_dir(), F_OK) == 0 || std::getenv("SSL_CERT_FILE") != nullptr ||
       std::getenv("SSL_CERT_DIR") != nullptr)
@@ -542,11 +545,11 @@ static void trust_system(SSL_CTX* context) {
 }
 
 Result<TlsPtr, std::string> Tls::for_https_client(const std::string& ca, const std::string& ca_file) {
-  Tls::Impl impl{.proof = Proof::server};
+  Tls::Impl impl{.authentication = Authentication::server};
   impl.client = new_http_context(TLS_client_method());
   SSL_CTX_set_verify(impl.client.get(), SSL_VERIFY_PEER, nullptr);
   if (ca_file.empty())
-    trust_system(impl.client.get());
+    trust_system_cas(impl.client.get());
   else if (auto fault = load_trusted_cas(impl.client.get(), ca, ca_file); !fault.empty())
     return fault;
   return std::make_shared<const Tls>(std::move(impl));

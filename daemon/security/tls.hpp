@@ -131,6 +131,7 @@ struct PeerSecurity {
   TlsPtr tls;
   bool takes_plain = true;  // the peer port accepts connections without TLS
   bool dials_plain = true;  // outgoing connections do not use TLS
+  // The credentials for outgoing connections; null: they don't use TLS.
   [[nodiscard]] const Tls* dials_with() const noexcept { return dials_plain ? nullptr : tls.get(); }
 };
 

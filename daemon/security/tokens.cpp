@@ -25,15 +25,16 @@ Credential parse_credential(std::string_view line) {
 }
 
 // Returns why a token is invalid, or an empty string. A message about a bad character starts with `holder`
-// ("line 3"). A message about a bad length starts with `size_is` ("line 3 has a token of ").
-std::string validate_token(std::string_view token, const std::string& holder, const std::string& size_is) {
+// ("line 3"). A message about a bad length starts with `length_error_prefix` ("line 3 has a token of ").
+std::string validate_token(std::string_view token, const std::string& holder,
+                           const std::string& length_error_prefix) {
   // RFC 6750 2.1, b64token: the characters allowed after Bearer.
   constexpr std::string_view allowed =
       "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~+/=";
   if (token.find_first_not_of(allowed) != token.npos)
     return holder + " has characters that are not allowed in a token; `ringside token new` creates one";
   if (token.size() >= limits::api_token_bytes_min && token.size() <= limits::api_token_bytes) return "";
-  return size_is + std::to_string(token.size()) + " bytes; it must have " +
+  return length_error_prefix + std::to_string(token.size()) + " bytes; it must have " +
          std::to_string(limits::api_token_bytes_min) + " to " + std::to_string(limits::api_token_bytes) +
          ", and `ringside token new` creates one";
 }

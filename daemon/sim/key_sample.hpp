@@ -25,16 +25,18 @@ class KeySample {
 
   // Adds a server that views may contain from now on. Servers are numbered from 0 in the order of addition.
   void add(const ring::Server& server) {
-    const auto alone = ring::build({server}, points_, 1);
+    const auto single_server_ring = ring::build({server}, points_, 1);
     const auto number = static_cast<std::uint32_t>(addresses_.size());
     addresses_.push_back(server.address);
     for (Key& key : keys_) {
-      const Place place{alone->points()[alone->position(key.hash)].hash - key.hash, number};  // modulo 2^32
-      const auto comes_before = [this](const Place& a, const Place& b) {
+      const Candidate candidate{
+          single_server_ring->points()[single_server_ring->position(key.hash)].hash - key.hash,
+          number};  // modulo 2^32
+      const auto comes_before = [this](const Candidate& a, const Candidate& b) {
         return a.distance != b.distance ? a.distance < b.distance
                                         : addresses_[a.server] < addresses_[b.server];
       };
-      key.servers.insert(std::ranges::upper_bound(key.servers, place, comes_before), place);
+      key.servers.insert(std::ranges::upper_bound(key.servers, candidate, comes_before), candidate);
     }
   }
 
@@ -42,19 +44,19 @@ class KeySample {
   // Returns the key's owner in a view. `is_in(number)` says whether the view contains that server.
   template <class IsIn>
   [[nodiscard]] std::optional<std::size_t> owner(std::size_t key, const IsIn& is_in) const {
-    for (const Place& place : keys_[key].servers)
-      if (is_in(place.server)) return place.server;
+    for (const Candidate& candidate : keys_[key].servers)
+      if (is_in(candidate.server)) return candidate.server;
     return std::nullopt;
   }
 
  private:
-  struct Place {
+  struct Candidate {
     std::uint32_t distance;  // distance on the ring from the key to the server's next point
     std::uint32_t server;
   };
   struct Key {
     std::uint32_t hash;
-    std::vector<Place> servers;  // all servers, in ascending distance from the key
+    std::vector<Candidate> servers;  // all servers, in ascending distance from the key
   };
   std::vector<Key> keys_;
   std::uint32_t points_;

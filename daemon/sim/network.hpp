@@ -34,40 +34,40 @@ class Network {
   void mend(HostId from, HostId to) { cuts_.erase({from, to}); }
   void mend_all() {
     cuts_.clear();
-    refusals_.clear();
-    shut_.clear();
+    firewalled_pairs_.clear();
+    firewalled_hosts_.clear();
   }
   // A firewall between two hosts that refuses connections in both directions.
   void refuse(HostId some, HostId other) {
-    refusals_.insert(std::minmax(some, other));
+    firewalled_pairs_.insert(std::minmax(some, other));
     has_refused_ = true;
   }
-  void accept(HostId some, HostId other) { refusals_.erase(std::minmax(some, other)); }
+  void accept(HostId some, HostId other) { firewalled_pairs_.erase(std::minmax(some, other)); }
   // A firewall in front of one host: it refuses incoming connections and allows outgoing ones.
   void shut(HostId host) {
-    shut_.insert(host);
+    firewalled_hosts_.insert(host);
     has_refused_ = true;
   }
-  void open(HostId host) { shut_.erase(host); }
+  void open(HostId host) { firewalled_hosts_.erase(host); }
   [[nodiscard]] bool refuses(HostId from, HostId to) const {
-    return shut_.contains(to) || refusals_.contains(std::minmax(from, to));
+    return firewalled_hosts_.contains(to) || firewalled_pairs_.contains(std::minmax(from, to));
   }
   [[nodiscard]] bool has_refused() const { return has_refused_; }  // whether a firewall was ever set up
 
   // Returns the delay of one message; nullopt: the message is lost.
   std::optional<Duration> pass(HostId from, HostId to) {
     Duration delay = delay_ + std::chrono::microseconds(delays_us[rng_.below(delays_us.size())]);
-    if (draw(late_per_mille_)) delay += Millis(static_cast<std::int64_t>(rng_.below(late_max_ms)));
-    const bool lost = draw(loss_per_mille_);
+    if (random_chance(late_per_mille_)) delay += Millis(static_cast<std::int64_t>(rng_.below(late_max_ms)));
+    const bool lost = random_chance(loss_per_mille_);
     if (lost || cuts_.contains({from, to})) return std::nullopt;
     return delay;
   }
   // These two decide at random whether a message's connection is reset, and whether it is duplicated.
-  bool breaks() { return draw(resets_per_mille_); }
-  bool doubles() { return draw(duplicates_per_mille_); }
+  bool breaks() { return random_chance(resets_per_mille_); }
+  bool doubles() { return random_chance(duplicates_per_mille_); }
 
  private:
-  bool draw(std::uint32_t per_mille) { return per_mille > 0 && rng_.chance(per_mille, 1000); }
+  bool random_chance(std::uint32_t per_mille) { return per_mille > 0 && rng_.chance(per_mille, 1000); }
 
   static constexpr std::uint64_t late_max_ms = 2000;
   // Message delays: the quantiles of a log-normal distribution with a median of 0.4 ms (sigma 0.8). They are
@@ -78,8 +78,8 @@ class Network {
   Rng rng_;
   std::uint32_t loss_per_mille_ = 0, resets_per_mille_ = 0, duplicates_per_mille_ = 0, late_per_mille_ = 0;
   Duration delay_{};
-  std::set<std::pair<HostId, HostId>> cuts_, refusals_;
-  std::set<HostId> shut_;
+  std::set<std::pair<HostId, HostId>> cuts_, firewalled_pairs_;
+  std::set<HostId> firewalled_hosts_;
   bool has_refused_ = false;
 };
 

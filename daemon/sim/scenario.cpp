@@ -31,9 +31,9 @@ std::string in_seconds(Duration time) {
   return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " s";
 }
 
-class Run {
+class ScenarioRun {
  public:
-  Run(const Scenario& scenario, const Watcher& watcher)
+  ScenarioRun(const Scenario& scenario, const Watcher& watcher)
       : scenario_(scenario),
         watcher_(watcher),
         world_(scenario.seed),
@@ -53,20 +53,20 @@ class Run {
     world_.on_send = count_bytes;
     world_.on_reply = count_bytes;
     int lines = 0;
-    while (passed() < scenario_.time) {
-      act();
-      world_.run_for(std::min(compare_period, scenario_.time - passed()));
+    while (run_time() < scenario_.time) {
+      inject_due_faults();
+      world_.run_for(std::min(compare_period, scenario_.time - run_time()));
       report_.node_seconds += world_.running().size();
       compare_rings();
-      if (passed() * progress_lines >= scenario_.time * (lines + 1)) {
+      if (run_time() * progress_lines >= scenario_.time * (lines + 1)) {
         ++lines;
-        watcher_.progress(in_seconds(passed()) + " of " + in_seconds(scenario_.time) + ": " +
+        watcher_.progress(in_seconds(run_time()) + " of " + in_seconds(scenario_.time) + ": " +
                           std::to_string(world_.running().size()) + " nodes run, " +
                           std::to_string(report_.false_alarms) + " false alarms, " +
                           std::to_string(world_.events()) + " events");
       }
     }
-    settle();
+    let_nodes_converge();
     report_.running_at_end = world_.running().size();
     report_.simulated = world_.elapsed();
     report_.events = world_.events();
@@ -75,7 +75,7 @@ class Run {
   }
 
  private:
-  [[nodiscard]] Duration passed() const { return world_.elapsed() - began_; }
+  [[nodiscard]] Duration run_time() const { return world_.elapsed() - began_; }
 
   void cold_start() {
     for (std::size_t i = 0; i < scenario_.nodes; ++i) add_host();
@@ -98,7 +98,7 @@ class Run {
 
   // Gives the nodes extra time to converge, because a suspicion in progress at the end is not a lasting
   // disagreement. The traffic of this extra time is not counted.
-  void settle() {
+  void let_nodes_converge() {
     for (const auto& [since, leaver] : leavers_) world_.kill(leaver);
     world_.on_send = nullptr;
     world_.on_reply = nullptr;
@@ -106,16 +106,17 @@ class Run {
   }
 
   // Injects the scenario's faults that are due.
-  void act() {
+  void inject_due_faults() {
     for (auto killed = report_.detections.size(); killed < scenario_.kill && killed + 1 < hosts_.size();
          ++killed) {
-      if (passed() < scenario_.time * static_cast<int>(2 * killed + 1) / static_cast<int>(2 * scenario_.kill))
+      if (run_time() <
+          scenario_.time * static_cast<int>(2 * killed + 1) / static_cast<int>(2 * scenario_.kill))
         break;
       kill_one();
     }
-    if (scenario_.partition) act_partition(*scenario_.partition);
-    if (scenario_.churn) churn(*scenario_.churn);
-    if (scenario_.freeze_per_mille > 0 && passed() >= next_freeze_) {
+    if (scenario_.partition) update_partition(*scenario_.partition);
+    if (scenario_.churn) apply_churn(*scenario_.churn);
+    if (scenario_.freeze_per_mille > 0 && run_time() >= next_freeze_) {
       next_freeze_ += freeze_time;
       frozen_.clear();
       const std::size_t wanted = std::max<std::size_t>(1, hosts_.size() * scenario_.freeze_per_mille / 1000);
@@ -125,37 +126,37 @@ class Run {
     }
   }
 
-  void act_partition(const Scenario::Partition& partition) {
-    if (!first_side_ && passed() >= partition.at) {
-      cut_ = true;
-      const std::size_t size = first_side_.emplace(hosts_.size() * partition.percent / 100);
+  void update_partition(const Scenario::Partition& partition) {
+    if (!first_side_size_ && run_time() >= partition.at) {
+      is_partitioned_ = true;
+      const std::size_t size = first_side_size_.emplace(hosts_.size() * partition.percent / 100);
       world_.cut(std::span(hosts_).first(size), std::span(hosts_).subspan(size));
-      watcher_.progress(in_seconds(passed()) + ": " + std::to_string(size) + " nodes are cut off from " +
+      watcher_.progress(in_seconds(run_time()) + ": " + std::to_string(size) + " nodes are cut off from " +
                         std::to_string(hosts_.size() - size));
-    } else if (cut_ && passed() >= partition.at + partition.lasts) {
-      cut_ = false;
+    } else if (is_partitioned_ && run_time() >= partition.at + partition.lasts) {
+      is_partitioned_ = false;
       world_.network().mend_all();
-      watcher_.progress(in_seconds(passed()) + ": the cut has healed");
+      watcher_.progress(in_seconds(run_time()) + ": the cut has healed");
     }
   }
 
   void kill_one() {
-    const HostId victim = some_running();
+    const HostId victim = random_running_host();
     report_.detections.push_back({name_of(victim.value), world_.elapsed(), {}, {}, {}});
-    dying_[world_.address(victim)] = report_.detections.size() - 1;
+    detection_by_address_[world_.address(victim)] = report_.detections.size() - 1;
     world_.kill(victim);
-    watcher_.progress(in_seconds(passed()) + ": " + name_of(victim.value) + " is killed");
+    watcher_.progress(in_seconds(run_time()) + ": " + name_of(victim.value) + " is killed");
   }
 
-  [[nodiscard]] bool cut_apart(HostId a, HostId b) const {
-    return cut_ && (a.value < *first_side_) != (b.value < *first_side_);
+  [[nodiscard]] bool are_partitioned(HostId a, HostId b) const {
+    return is_partitioned_ && (a.value < *first_side_size_) != (b.value < *first_side_size_);
   }
 
-  void churn(Duration every) {
-    end_leavers();
-    for (; passed() >= next_churn_; next_churn_ += every) {
+  void apply_churn(Duration every) {
+    stop_finished_leavers();
+    for (; run_time() >= next_churn_; next_churn_ += every) {
       join_one();  // the new node joins first, so that a member is still there to act as its seed
-      const HostId leaver = some_running();
+      const HostId leaver = random_running_host();
       world_.leave(leaver);
       leavers_.emplace_back(world_.elapsed(), leaver);
       ++report_.joined;
@@ -175,20 +176,20 @@ class Run {
   void join_one() {
     std::vector<std::string> seeds;
     for (std::size_t i = 0; i < std::min<std::size_t>(3, scenario_.nodes); ++i)
-      seeds.push_back(world_.address(some_running()));
+      seeds.push_back(world_.address(random_running_host()));
     const HostId joiner = add_host();
-    if (cut_) world_.cut(std::span(hosts_).first(*first_side_), {&joiner, 1});
+    if (is_partitioned_) world_.cut(std::span(hosts_).first(*first_side_size_), {&joiner, 1});
     world_.start(joiner, seeds);
   }
 
   // Returns a random running host that is not leaving.
-  HostId some_running() {
+  HostId random_running_host() {
     auto running = world_.running();
     for (const auto& [since, leaver] : leavers_) std::erase(running, leaver);
     return running[rng_.below(running.size())];
   }
 
-  void end_leavers() {
+  void stop_finished_leavers() {
     for (auto at = leavers_.begin(); at != leavers_.end();) {
       const auto [since, leaver] = *at;
       const Duration passed = world_.elapsed() - since;
@@ -210,17 +211,17 @@ class Run {
     if (!change->before) return;  // learning of a new member is neither a suspicion nor a detection
     const bool faulty = change->after == Status::faulty;
     if (!faulty && change->after != Status::suspect) return;
-    if (const auto dead = dying_.find(change->address); dead != dying_.end())
-      return note_death(report_.detections[dead->second], faulty);
+    if (const auto dead = detection_by_address_.find(change->address); dead != detection_by_address_.end())
+      return record_detection(report_.detections[dead->second], faulty);
     const auto subject = world_.running_at(change->address);
     if (!subject) return;
     const bool unreachable =
-        frozen_.contains(*subject) || frozen_.contains(observer) || cut_apart(observer, *subject);
+        frozen_.contains(*subject) || frozen_.contains(observer) || are_partitioned(observer, *subject);
     if (!faulty && !unreachable) ++report_.suspicions;
     if (faulty) (unreachable ? report_.unreachable_lost : report_.false_alarms) += 1;
   }
 
-  void note_death(Detection& detection, bool faulty) const {
+  void record_detection(Detection& detection, bool faulty) const {
     const Duration after = world_.elapsed() - detection.killed;
     if (!detection.suspected) detection.suspected = after;
     if (!faulty) return;
@@ -235,26 +236,27 @@ class Run {
     std::size_t wrong = 0;
     for (std::size_t key = 0; key < sample_.keys(); ++key) {
       std::map<std::optional<std::size_t>, std::size_t> votes;
-      std::size_t most = 0;
+      std::size_t top_votes = 0;
       for (const HostId id : running) {
         const auto& view = world_.node(id);
         const auto is_in = [&](std::size_t host) { return view.is_in_ring(world_.address(hosts_[host])); };
-        most = std::max(most, ++votes[sample_.owner(key, is_in)]);
+        top_votes = std::max(top_votes, ++votes[sample_.owner(key, is_in)]);
       }
-      wrong += running.size() - most;
+      wrong += running.size() - top_votes;
     }
-    note_disagreement(static_cast<std::uint32_t>(wrong * 1000 / (running.size() * sampled_keys)), wrong > 0);
+    record_disagreement(static_cast<std::uint32_t>(wrong * 1000 / (running.size() * sampled_keys)),
+                        wrong > 0);
     rings_changed_ = wrong > 0;  // keeps comparing until the rings agree
   }
 
-  void note_disagreement(std::uint32_t per_mille, bool disagree) {
-    if (disagree && !disagreed_) report_.disagreements.push_back({passed(), {}, 0});
-    if (disagree || disagreed_) {
+  void record_disagreement(std::uint32_t per_mille, bool disagree) {
+    if (disagree && !was_disagreeing_) report_.disagreements.push_back({run_time(), {}, 0});
+    if (disagree || was_disagreeing_) {
       Disagreement& last = report_.disagreements.back();
-      last.lasts = passed() - last.at;
+      last.lasts = run_time() - last.at;
       last.worst_per_mille = std::max(last.worst_per_mille, per_mille);
     }
-    disagreed_ = disagree;
+    was_disagreeing_ = disagree;
   }
 
   const Scenario& scenario_;
@@ -265,19 +267,20 @@ class Run {
   std::vector<HostId> hosts_;  // all hosts ever added; a host's index is its server number in sample_
   Duration began_{};
   Report report_;
-  std::map<std::string, std::size_t> dying_;  // address of a killed node -> index in report_.detections
+  std::map<std::string, std::size_t>
+      detection_by_address_;  // address of a killed node -> index in report_.detections
   std::set<HostId> frozen_;
   Duration next_freeze_{}, next_churn_{};
   std::vector<std::pair<Duration, HostId>> leavers_;  // leaving hosts, with the time each began to leave
-  std::optional<std::size_t> first_side_;             // hosts below this index form one side of the partition
-  bool cut_ = false;
-  bool rings_changed_ = false, disagreed_ = false;
+  std::optional<std::size_t> first_side_size_;        // hosts below this index form one side of the partition
+  bool is_partitioned_ = false;
+  bool rings_changed_ = false, was_disagreeing_ = false;
 };
 
 }  // namespace
 
 Report run_scenario(const Scenario& scenario, const Watcher& watcher) {
-  return Run(scenario, watcher).run();
+  return ScenarioRun(scenario, watcher).run();
 }
 
 }  // namespace ringside::sim

@@ -10,7 +10,7 @@
 namespace ringside::sim {
 namespace {
 
-constexpr WallTime first_day{std::chrono::sys_days{std::chrono::year(2026) / 1 / 1}};
+constexpr WallTime wall_clock_start{std::chrono::sys_days{std::chrono::year(2026) / 1 / 1}};
 
 // The kinds of events that are mixed into the trace hash.
 enum class Step : std::uint8_t { start, kill, send, arrive, reply, complete, wake, notice, app };
@@ -28,11 +28,11 @@ std::uint64_t pack(std::uint32_t checksum, std::size_t records) {
   return (std::uint64_t{checksum} << 32) | static_cast<std::uint32_t>(records);
 }
 
-std::string counted(const char* what, std::size_t records) {
+std::string with_change_count(const char* what, std::size_t records) {
   return std::string(what) + " with " + std::to_string(records) + " changes";
 }
 
-std::string word(std::optional<ringpop::Status> status) {
+std::string status_text(std::optional<ringpop::Status> status) {
   return status ? std::string(to_string(*status)) : "unknown";
 }
 
@@ -60,28 +60,31 @@ std::uint64_t fingerprint(const ringpop::Response& response) {
 }
 
 std::string describe(const ringpop::Request& request) {
-  return std::visit(Overloaded{[](const ringpop::Join&) { return std::string("join"); },
-                               [](const ringpop::Ping& ping) { return counted("ping", ping.changes.size()); },
-                               [](const ringpop::PingReq& ping_req) {
-                                 return counted("ping-req", ping_req.changes.size()) + " for " +
-                                        ping_req.target;
-                               }},
-                    request);
+  return std::visit(
+      Overloaded{[](const ringpop::Join&) { return std::string("join"); },
+                 [](const ringpop::Ping& ping) { return with_change_count("ping", ping.changes.size()); },
+                 [](const ringpop::PingReq& ping_req) {
+                   return with_change_count("ping-req", ping_req.changes.size()) + " for " + ping_req.target;
+                 }},
+      request);
 }
 
 std::string describe(const ringpop::Response& response) {
   return std::visit(
-      Overloaded{
-          [](const ringpop::JoinResponse& join) { return counted("join answer", join.membership.size()); },
-          [](const ringpop::PingResponse& ping) { return counted("ping answer", ping.changes.size()); },
-          [](const ringpop::PingReqResponse& ping_req) {
-            return counted("ping-req answer", ping_req.changes.size()) +
-                   (ping_req.ping_status ? ", reached "
-                    : ping_req.refused   ? ", was refused by "
-                                         : ", did not reach ") +
-                   ping_req.target;
-          },
-          [](const ringpop::Rejection& rejection) { return "refusal " + rejection.type; }},
+      Overloaded{[](const ringpop::JoinResponse& join) {
+                   return with_change_count("join answer", join.membership.size());
+                 },
+                 [](const ringpop::PingResponse& ping) {
+                   return with_change_count("ping answer", ping.changes.size());
+                 },
+                 [](const ringpop::PingReqResponse& ping_req) {
+                   return with_change_count("ping-req answer", ping_req.changes.size()) +
+                          (ping_req.ping_status ? ", reached "
+                           : ping_req.refused   ? ", was refused by "
+                                                : ", did not reach ") +
+                          ping_req.target;
+                 },
+                 [](const ringpop::Rejection& rejection) { return "refusal " + rejection.type; }},
       response);
 }
 
@@ -89,7 +92,7 @@ std::string describe(const swim::Notice& notice) {
   return std::visit(
       Overloaded{
           [](const swim::MemberChanged& m) {
-            return m.address + " " + word(m.before) + " -> " + word(m.after) + " at " +
+            return m.address + " " + status_text(m.before) + " -> " + status_text(m.after) + " at " +
                    std::to_string(m.incarnation) + ", says " + m.source;
           },
           [](const swim::RingInputChanged&) { return std::string("ring changed"); },
@@ -117,9 +120,9 @@ std::string describe(const swim::Notice& notice) {
           [](const swim::NameConflict& conflict) {
             return "name " + conflict.name + " is also used by " + conflict.other_address;
           },
-          [](const swim::ReachabilityChecked& judged) {
-            return judged.address + (judged.reachable ? " is reached by " : " is not reached by ") +
-                   judged.helper;
+          [](const swim::ReachabilityChecked& check) {
+            return check.address + (check.reachable ? " is reached by " : " is not reached by ") +
+                   check.helper;
           },
           [](const swim::MemberUnreachable& member) {
             return member.address + " says that nobody reaches it";
@@ -156,7 +159,7 @@ std::vector<std::string> first_addresses(std::size_t count) {
   return addresses;
 }
 
-void World::trace(auto... words) {
+void World::add_to_trace_hash(auto... words) {
   for (const std::uint64_t word : {static_cast<std::uint64_t>(words)...}) {  // splitmix64's mixing step
     std::uint64_t z = (trace_hash_ ^ word) + 0x9e3779b97f4a7c15U;
     z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9U;
@@ -175,22 +178,22 @@ HostId World::add(std::string address, swim::Config config) {
 void World::start(HostId id, std::vector<std::string> seeds) {
   Host& h = host(id);
   assert(!h.node);
-  trace(Step::start, id.value, ticks());
+  add_to_trace_hash(Step::start, id.value, ticks());
   ++h.life;
-  h.dark = false;
+  h.is_powered_off = false;
   h.wake_at = never;
   h.node = std::make_unique<swim::Node>(h.address, h.config, rng_.fork(), now_at(id));
   h.seeds = std::move(seeds);
   if (on_start) on_start(id);
   h.node->join(now_at(id), h.seeds, outbox_);
-  flush(id);
+  carry_out_outbox(id);
 }
 
 void World::kill(HostId id) {
-  const auto asked = std::exchange(host(id).asked, {});
+  const auto unanswered_requests = std::exchange(host(id).unanswered_requests, {});
   power_off(id);
-  host(id).dark = false;
-  for (const auto& [reply_id, caller] : asked)
+  host(id).is_powered_off = false;
+  for (const auto& [reply_id, caller] : unanswered_requests)
     answer_later(id, caller, make_error_code(Errc::connection_lost));
   for (const HostId other : running()) break_connection(id, other);
 }
@@ -198,23 +201,23 @@ void World::kill(HostId id) {
 void World::power_off(HostId id) {
   Host& h = host(id);
   assert(h.node);
-  trace(Step::kill, id.value, ticks());
-  h.dark = true;
+  add_to_trace_hash(Step::kill, id.value, ticks());
+  h.is_powered_off = true;
   h.node.reset();
   h.open.clear();
-  h.asked.clear();
+  h.unanswered_requests.clear();
 }
 
 void World::break_connection(HostId from, HostId at) {
-  carry(from, at, [this, at, address = host(from).address] {
+  transmit(from, at, [this, at, address = host(from).address] {
     if (!is_running(at)) return;
     host(at).node->connection_lost(now_at(at), address, outbox_);
-    flush(at);
+    carry_out_outbox(at);
   });
 }
 
 void World::renumber(HostId id, std::string address) {
-  places_[address] = id;
+  hosts_by_address_[address] = id;
   host(id).address = std::move(address);
 }
 
@@ -222,23 +225,23 @@ void World::notice_address(HostId id) {
   Host& h = host(id);
   if (!h.node || h.node->self() == h.address) return;
   h.node->move(now_at(id), h.address, outbox_);
-  flush(id);
+  carry_out_outbox(id);
 }
 
 void World::leave(HostId id) {
   host(id).node->leave(now_at(id), outbox_);
-  flush(id);
+  carry_out_outbox(id);
 }
 
 void World::say_goodbye(HostId id) {
   host(id).node->say_goodbye(now_at(id), CommandId{}, outbox_);
-  flush(id);
+  carry_out_outbox(id);
 }
 
 void World::set_app(HostId id, swim::App app) {
-  trace(Step::app, id.value, app, ticks());
+  add_to_trace_hash(Step::app, id.value, app, ticks());
   host(id).node->set_app(now_at(id), app, outbox_);
-  flush(id);
+  carry_out_outbox(id);
 }
 
 void World::cut(std::span<const HostId> some, std::span<const HostId> others) {
@@ -271,7 +274,7 @@ bool World::run_until(const std::function<bool()>& condition, Duration limit, Du
 
 Now World::now_at(HostId id) const {
   const auto since_start = std::chrono::duration_cast<Millis>(now_ - Instant{});
-  return {now_, first_day + since_start + host(id).clock_offset};
+  return {now_, wall_clock_start + since_start + host(id).clock_offset};
 }
 
 void World::when_awake(HostId id, EventQueue::Action action) {
@@ -281,16 +284,16 @@ void World::when_awake(HostId id, EventQueue::Action action) {
                 [this, id, action = std::move(action)]() mutable { when_awake(id, std::move(action)); });
     return;
   }
-  if (h.per_event > Duration{}) h.frozen_until = now_ + h.per_event;
+  if (h.time_per_event > Duration{}) h.frozen_until = now_ + h.time_per_event;
   action();
 }
 
-void World::flush(HostId id) {
+void World::carry_out_outbox(HostId id) {
   swim::Outbox out = std::exchange(outbox_, {});
   bool heal_due = false;
   for (const swim::Notice& notice : out.notices) {
-    trace(Step::notice, id.value, notice.index());
-    if (trace_line) write_line(id, "!! " + describe(notice));
+    add_to_trace_hash(Step::notice, id.value, notice.index());
+    if (trace_line) write_trace_line(id, "!! " + describe(notice));
     if (on_notice) on_notice(id, notice);
     heal_due = heal_due || std::holds_alternative<swim::HealDue>(notice);
   }
@@ -300,22 +303,22 @@ void World::flush(HostId id) {
   for (swim::Reply& message : out.replies) reply(id, std::move(message));
   if (!heal_due) return plan_wake(id);
   host(id).node->heal(now_at(id), std::nullopt, host(id).seeds, outbox_);
-  flush(id);
+  carry_out_outbox(id);
 }
 
 void World::send(HostId from, swim::Send message) {
   Host& h = host(from);
   const Caller caller{from, h.life, message.call};
   h.open.insert(message.call);
-  trace(Step::send, ticks(), from.value, message.body.index(), fingerprint(message.body));
+  add_to_trace_hash(Step::send, ticks(), from.value, message.body.index(), fingerprint(message.body));
   if (on_send) on_send(from, message);
-  if (trace_line) write_line(from, "-> " + message.to + " " + describe(message.body));
+  if (trace_line) write_trace_line(from, "-> " + message.to + " " + describe(message.body));
   queue_.plan(message.deadline, [this, caller] {
-    when_awake(caller.host, [this, caller] { complete(caller, make_error_code(Errc::timed_out)); });
+    when_awake(caller.host, [this, caller] { complete_call(caller, make_error_code(Errc::timed_out)); });
   });
 
-  const auto place = places_.find(message.to);
-  if (place == places_.end())  // unknown address: the connection is refused
+  const auto place = hosts_by_address_.find(message.to);
+  if (place == hosts_by_address_.end())  // unknown address: the connection is refused
     return answer_later(from, caller, make_error_code(Errc::refused));
   const HostId to = place->second;
   if (network_.refuses(from, to)) return answer_later(to, caller, make_error_code(Errc::refused));
@@ -323,12 +326,12 @@ void World::send(HostId from, swim::Send message) {
     answer_later(to, caller, make_error_code(Errc::connection_lost));
     return break_connection(to, from);
   }
-  auto arrival = [this, caller, to, message = std::move(message)] { arrive(caller, to, message); };
-  if (network_.doubles()) carry(from, to, arrival);
-  carry(from, to, std::move(arrival));
+  auto arrival = [this, caller, to, message = std::move(message)] { deliver_request(caller, to, message); };
+  if (network_.doubles()) transmit(from, to, arrival);
+  transmit(from, to, std::move(arrival));
 }
 
-void World::carry(HostId from, HostId to, EventQueue::Action arrival) {
+void World::transmit(HostId from, HostId to, EventQueue::Action arrival) {
   const auto delay = network_.pass(from, to);
   if (!delay) return;
   queue_.plan(
@@ -346,38 +349,40 @@ void World::deliver_when_ready(HostId to, EventQueue::Action arrival) {
       [this, to, arrival = std::move(arrival)]() mutable { deliver_when_ready(to, std::move(arrival)); });
 }
 
-void World::arrive(Caller caller, HostId at, const swim::Send& message) {
+void World::deliver_request(Caller caller, HostId at, const swim::Send& message) {
   Host& h = host(at);
-  if (h.dark && h.address == message.to) return;
+  if (h.is_powered_off && h.address == message.to) return;
   if (!h.node || h.address != message.to) return answer_later(at, caller, make_error_code(Errc::refused));
-  trace(Step::arrive, ticks(), at.value, caller.host.value);
+  add_to_trace_hash(Step::arrive, ticks(), at.value, caller.host.value);
   const ReplyId id{++h.last_reply};
-  h.asked.emplace(id, caller);
+  h.unanswered_requests.emplace(id, caller);
   h.node->on_request(now_at(at), id, message.body, outbox_);
-  flush(at);
+  carry_out_outbox(at);
 }
 
 void World::reply(HostId from, swim::Reply message) {
   Host& h = host(from);
-  const auto item = h.asked.extract(message.to);
+  const auto item = h.unanswered_requests.extract(message.to);
   if (item.empty()) return contract_violations_.push_back(h.address + " answered a request twice");
   if (on_reply) on_reply(from, message);
-  trace(Step::reply, ticks(), from.value, message.body.index(), fingerprint(message.body));
-  if (trace_line) write_line(from, "=> " + host(item.mapped().host).address + " " + describe(message.body));
+  add_to_trace_hash(Step::reply, ticks(), from.value, message.body.index(), fingerprint(message.body));
+  if (trace_line)
+    write_trace_line(from, "=> " + host(item.mapped().host).address + " " + describe(message.body));
   answer_later(from, item.mapped(), std::move(message.body));
 }
 
 void World::answer_later(HostId from, Caller caller, Result<ringpop::Response> answer) {
-  carry(from, caller.host,
-        [this, caller, answer = std::move(answer)]() mutable { complete(caller, std::move(answer)); });
+  transmit(from, caller.host, [this, caller, answer = std::move(answer)]() mutable {
+    complete_call(caller, std::move(answer));
+  });
 }
 
-void World::complete(Caller caller, Result<ringpop::Response> answer) {
+void World::complete_call(Caller caller, Result<ringpop::Response> answer) {
   Host& h = host(caller.host);
   if (!h.node || h.life != caller.life || h.open.erase(caller.call) == 0) return;
-  trace(Step::complete, ticks(), caller.host.value, caller.call.value, answer.has_value());
+  add_to_trace_hash(Step::complete, ticks(), caller.host.value, caller.call.value, answer.has_value());
   h.node->on_response(now_at(caller.host), caller.call, std::move(answer), outbox_);
-  flush(caller.host);
+  carry_out_outbox(caller.host);
 }
 
 void World::plan_wake(HostId id) {
@@ -395,7 +400,7 @@ void World::wake(HostId id, Instant planned) {
   if (!h.node || h.wake_at != planned) return;
   h.wake_at = never;
   if (h.node->next_deadline() <= now_) {
-    trace(Step::wake, ticks(), id.value);
+    add_to_trace_hash(Step::wake, ticks(), id.value);
     h.node->on_deadline(now_at(id), outbox_);
     if (h.node->next_deadline() <= now_) {
       contract_violations_.push_back(h.address + " has a deadline that is over, after on_deadline");
@@ -404,10 +409,10 @@ void World::wake(HostId id, Instant planned) {
       return;
     }
   }
-  flush(id);
+  carry_out_outbox(id);
 }
 
-void World::write_line(HostId id, const std::string& text) const {
+void World::write_trace_line(HostId id, const std::string& text) const {
   const auto micros = std::chrono::duration_cast<std::chrono::microseconds>(elapsed()).count();
   trace_line(std::to_string(micros) + "us " + host(id).address + " " + text);
 }
@@ -420,9 +425,9 @@ std::vector<HostId> World::running() const {
 }
 
 std::optional<HostId> World::running_at(const std::string& address) const {
-  const auto place = places_.find(address);
+  const auto place = hosts_by_address_.find(address);
   const bool runs =
-      place != places_.end() && is_running(place->second) && host(place->second).address == address;
+      place != hosts_by_address_.end() && is_running(place->second) && host(place->second).address == address;
   return runs ? std::optional(place->second) : std::nullopt;
 }
 

@@ -43,8 +43,8 @@ class World {
   void freeze(HostId id, Duration time) { host(id).frozen_until = now_ + time; }
   // Stalls the host's network for `time`: its timers run, but it neither sends nor receives.
   void stall(HostId id, Duration time) { host(id).stalled_until = now_ + time; }
-  // Makes the host take `per_event` to handle each event.
-  void slow(HostId id, Duration per_event) { host(id).per_event = per_event; }
+  // Makes the host take `time_per_event` to handle each event.
+  void slow(HostId id, Duration time_per_event) { host(id).time_per_event = time_per_event; }
   void set_clock_offset(HostId id, Millis offset) { host(id).clock_offset = offset; }  // shifts wall time
   void stop_gossip(HostId id) { host(id).node->stop_gossip(); }
   void leave(HostId id);
@@ -88,7 +88,7 @@ class World {
   [[nodiscard]] const std::vector<std::string>& contract_violations() const { return contract_violations_; }
   // The number of the host's outgoing calls in flight, and of incoming requests that it has not answered.
   [[nodiscard]] std::size_t open_calls(HostId id) const { return host(id).open.size(); }
-  [[nodiscard]] std::size_t unanswered(HostId id) const { return host(id).asked.size(); }
+  [[nodiscard]] std::size_t unanswered(HostId id) const { return host(id).unanswered_requests.size(); }
 
  private:
   struct Caller {
@@ -100,41 +100,42 @@ class World {
     std::string address;
     swim::Config config;
     std::unique_ptr<swim::Node> node;  // null: not running
-    bool dark = false;                 // powered off: calls time out instead of being refused
+    bool is_powered_off = false;       // powered off: calls time out instead of being refused
     std::vector<std::string> seeds;
     std::uint32_t life = 0;  // number of starts; used to drop responses to calls made before a restart
     Instant wake_at = never;
     Instant frozen_until{};
     Instant stalled_until{};
-    Duration per_event{};
+    Duration time_per_event{};
     Millis clock_offset{0};
-    std::set<CallId> open;            // outgoing calls that await a response
-    std::map<ReplyId, Caller> asked;  // incoming requests that the node has not answered yet
+    std::set<CallId> open;                          // outgoing calls that await a response
+    std::map<ReplyId, Caller> unanswered_requests;  // incoming requests that the node has not answered yet
     std::uint64_t last_reply = 0;
   };
   Host& host(HostId id) { return hosts_[id.value]; }
   [[nodiscard]] const Host& host(HostId id) const { return hosts_[id.value]; }
   [[nodiscard]] Now now_at(HostId id) const;
   [[nodiscard]] auto ticks() const { return now_.time_since_epoch().count(); }
-  void trace(auto... words);
+  void add_to_trace_hash(auto... words);
   // Runs `action` when the host can act: at once, or when it is no longer frozen.
   void when_awake(HostId id, EventQueue::Action action);
 
   // Carries out everything that the host's node has put into outbox_.
-  void flush(HostId id);
+  void carry_out_outbox(HostId id);
   void send(HostId from, swim::Send send);
   // Transmits a message. If it is lost, `arrival` is not run.
-  void carry(HostId from, HostId to, EventQueue::Action arrival);
+  void transmit(HostId from, HostId to, EventQueue::Action arrival);
   void deliver_when_ready(HostId to, EventQueue::Action arrival);
-  void arrive(Caller caller, HostId at, const swim::Send& message);
+  void deliver_request(Caller caller, HostId at, const swim::Send& message);
   void reply(HostId from, swim::Reply reply);
-  void complete(Caller caller, Result<ringpop::Response> answer);
+  void complete_call(Caller caller, Result<ringpop::Response> answer);
   // Makes the host `at` notice that its connection to `from` has broken.
   void break_connection(HostId from, HostId at);
   void answer_later(HostId from, Caller caller, Result<ringpop::Response> answer);
   void plan_wake(HostId id);
+  // Runs the node's timers, unless the wake-up `planned` has been superseded.
   void wake(HostId id, Instant planned);
-  void write_line(HostId id, const std::string& text) const;
+  void write_trace_line(HostId id, const std::string& text) const;
 
   Instant now_{};
   std::vector<std::string> contract_violations_;
@@ -144,7 +145,7 @@ class World {
   Rng rng_;
   Network network_;
   std::vector<Host> hosts_;
-  std::map<std::string, HostId> places_;  // address -> the host that has it, or had it last
+  std::map<std::string, HostId> hosts_by_address_;  // address -> the host that has it, or had it last
   swim::Outbox outbox_;
 };
 

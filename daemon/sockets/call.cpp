@@ -17,8 +17,8 @@ void SocketCall::send_end(const http::Trailers&) {
   const auto query = worker::query_of(target);
   if (!query) return refuse(query.error());
   if (!request_body().replayable()) return refuse(socket_output_too_large());
-  if (path == push_path) return take_push(*query);
-  if (path == report_path) return take_report(*query);
+  if (path == push_path) return handle_push(*query);
+  if (path == report_path) return handle_report(*query);
   if (!request().metadata.alarm.empty() || !request().metadata.state_ttl.empty())
     return refuse(
         {api::Code::bad_request, "a call to a socket cannot have Ringside-Alarm or Ringside-State-TTL"});
@@ -26,10 +26,10 @@ void SocketCall::send_end(const http::Trailers&) {
   std::string_view id = path.substr(std::min(path.size(), sockets_path.size() + 1));
   take_until(id, '/');
   const std::string_view method = request().http().method;
-  if (request().is_read() && id.empty()) return list(*query, path);
+  if (request().is_read() && id.empty()) return reply_with_list(*query, path);
   // A missing id must not turn a private message into a broadcast.
   if (id.empty() && path.ends_with('/')) return refuse({api::Code::bad_request, "the socket id is empty"});
-  if (request().has_key() && (method == "POST" || method == "DELETE")) return send(*query, id);
+  if (request().has_key() && (method == "POST" || method == "DELETE")) return send_or_close(*query, id);
   const char* const allowed = !request().has_key() ? "GET, HEAD"
                               : id.empty()         ? "GET, HEAD, POST, DELETE"
                                                    : "POST, DELETE";
@@ -39,7 +39,7 @@ void SocketCall::send_end(const http::Trailers&) {
 }
 
 void SocketCall::cancel() {
-  row_.cancel();
+  row_edit_.cancel();
   announcement_.release();
   query_.cancel();
   registry_.reset();
@@ -47,7 +47,7 @@ void SocketCall::cancel() {
 
 // --- calls from other members
 
-void SocketCall::take_push(const api::Query& query) {
+void SocketCall::handle_push(const api::Query& query) {
   OutputRouter& router = router_of(context_);
   if (query.get("process") != std::to_string(router.self)) return reply_text(socket_is_gone);
   auto outputs = parse_push(request_body().kept());
@@ -56,29 +56,31 @@ void SocketCall::take_push(const api::Query& query) {
   reply_text(204);
 }
 
-void SocketCall::take_report(const api::Query& query) {
+void SocketCall::handle_report(const api::Query& query) {
   const auto id_of = [&query](std::string_view name) {
     return parse_socket_id(query.get(name).value_or(""));
   };
   if (const auto code = parse_integer(query.get("code").value_or("")); code && id_of("closed")) {
     const Payload close{Payload::Kind::close, keys::Value::make(query.get("reason").value_or("")),
                         static_cast<std::uint16_t>(*code)};
-    return change(SendToSocket{.id = *id_of("closed"), .payload = close, .is_from_entry = true}, false);
+    return commit_change(SendToSocket{.id = *id_of("closed"), .payload = close, .is_from_entry = true},
+                         false);
   }
-  if (const auto id = id_of("closing")) return hold_opens(*id);
-  if (const auto id = id_of("defer")) return defer(*id, query);
-  if (const auto mark = id_of("dead")) return change(RemoveDeadProcess{mark->process}, false);
-  if (const auto mark = id_of("moved")) {
-    const bool is_back = mark->process == router_of(context_).self && !context_.view->drain.leaving;
-    return is_back ? reply_text(204) : change(RemoveSenderRecord{mark->process}, false);
+  if (const auto id = id_of("closing")) return delay_opens_until_closed(*id);
+  if (const auto id = id_of("defer")) return defer_message(*id, query);
+  if (const auto sender_record = id_of("dead"))
+    return commit_change(RemoveDeadProcess{sender_record->process}, false);
+  if (const auto sender_record = id_of("moved")) {
+    const bool is_back = sender_record->process == router_of(context_).self && !context_.view->drain.leaving;
+    return is_back ? reply_text(204) : commit_change(RemoveSenderRecord{sender_record->process}, false);
   }
-  query.flag("loss") ? change(ReportLoss(), false)
+  query.flag("loss") ? commit_change(ReportLoss(), false)
                      : refuse({api::Code::bad_request, "the report is malformed"});
 }
 
 // Never responds. The call delays later opens until the socket's entry member cancels it
 // (CloseAnnouncements).
-void SocketCall::hold_opens(SocketId closing) {
+void SocketCall::delay_opens_until_closed(SocketId closing) {
   keys::StateSnapshot snapshot;
   const keys::Begun begun = announcement_.acquire(
       request().key, {.takes_turn = false, .reads_only = true, .marker = closing_marker(closing)}, false,
@@ -87,7 +89,7 @@ void SocketCall::hold_opens(SocketId closing) {
 }
 
 // Stores a socket message for later delivery. Responds with the same statuses as the message's turn would.
-void SocketCall::defer(SocketId id, const api::Query& query) {
+void SocketCall::defer_message(SocketId id, const api::Query& query) {
   const auto integer = [&query](std::string_view name) {
     return parse_integer(query.get(name).value_or(""));
   };
@@ -109,19 +111,20 @@ void SocketCall::defer(SocketId id, const api::Query& query) {
     if (is_outbox_full_) return std::nullopt;
     return keys::Change{.operations = keys::just<SocketChange>(message)};
   };
-  row_.start(request().key, worker::RowEdit::Kind::change, edit, [this, id](const worker::RowEdit::End& end) {
-    const SocketPtr socket = find_socket(std::exchange(registry_, nullptr), id);
-    if (!end) return refuse(end.error());
-    if (!socket || !socket->is_open()) return reply_text(socket_is_gone);
-    if (is_outbox_full_)
-      return refuse({api::Code::outbox_full, "the key has too many deferred socket messages"});
-    reply_text(204);
-  });
+  row_edit_.start(
+      request().key, worker::RowEdit::Kind::change, edit, [this, id](const worker::RowEdit::End& end) {
+        const SocketPtr socket = find_socket(std::exchange(registry_, nullptr), id);
+        if (!end) return refuse(end.error());
+        if (!socket || !socket->is_open()) return reply_text(socket_is_gone);
+        if (is_outbox_full_)
+          return refuse({api::Code::outbox_full, "the key has too many deferred socket messages"});
+        reply_text(204);
+      });
 }
 
 // --- calls from apps
 
-void SocketCall::list(const api::Query& query, std::string_view path) {
+void SocketCall::reply_with_list(const api::Query& query, std::string_view path) {
   if (auto refusal = api::refuse_other_parameters(query, {"key", "limit", "after"}))
     return refuse(std::move(*refusal));
   const auto limit = worker::page_limit(query);
@@ -134,29 +137,31 @@ void SocketCall::list(const api::Query& query, std::string_view path) {
     return refuse({api::Code::bad_request, "the key is already in the path"});
   const std::string link =
       std::string(path) + (query.get("key") ? "?key=" + http::percent_encode(request().key) + "&" : "?");
-  const auto show = [this, link, most](const store::Page<KeyedSocket>& page) {
+  const auto reply_page_json = [this, link, most](const store::Page<KeyedSocket>& page) {
     reply_text(200, socket_page(page, link, most));
   };
   if (!request().has_key())
     return query_.run(
-        {}, [=](store::Store& store) { return list_sockets(store, {.first = first}, most); }, show);
+        {}, [=](store::Store& store) { return list_sockets(store, {.first = first}, most); },
+        reply_page_json);
 
-  const auto look = [this](const keys::StateSnapshot& snapshot) {
+  const auto inspect_row = [this](const keys::StateSnapshot& snapshot) {
     registry_ = registry_of(snapshot.parts);
     return std::optional<keys::Change>();
   };
-  row_.start(request().key, worker::RowEdit::Kind::read, look, [=, this](const worker::RowEdit::End& end) {
-    store::Page<KeyedSocket> page;
-    for_each_socket(std::exchange(registry_, nullptr), [&](const SocketPtr& socket) {
-      if (socket->id < first || page.last) return;
-      if (std::ssize(page.items) == most) return void(page.last = page.items.back());
-      page.items.push_back({request().key, socket});
-    });
-    end ? show(page) : refuse(end.error());
-  });
+  row_edit_.start(request().key, worker::RowEdit::Kind::read, inspect_row,
+                  [=, this](const worker::RowEdit::End& end) {
+                    store::Page<KeyedSocket> page;
+                    for_each_socket(std::exchange(registry_, nullptr), [&](const SocketPtr& socket) {
+                      if (socket->id < first || page.last) return;
+                      if (std::ssize(page.items) == most) return void(page.last = page.items.back());
+                      page.items.push_back({request().key, socket});
+                    });
+                    end ? reply_page_json(page) : refuse(end.error());
+                  });
 }
 
-void SocketCall::send(const api::Query& query, std::string_view id) {
+void SocketCall::send_or_close(const api::Query& query, std::string_view id) {
   const http::RequestHead& head = request().http();
   if (auto refusal = api::refuse_other_parameters(query, {"except", "code", "reason"}, {"reason"}))
     return refuse(std::move(*refusal));
@@ -171,10 +176,10 @@ void SocketCall::send(const api::Query& query, std::string_view id) {
   if (is_repeat && (!closes || id.empty()))
     return refuse({api::Code::state_unconfirmed,
                    "the key's owner was lost, and the call may have reached the sockets"});
-  change(std::move(*wanted), !id.empty() && scope_.transaction_id == 0 && !is_repeat);
+  commit_change(std::move(*wanted), !id.empty() && scope_.transaction_id == 0 && !is_repeat);
 }
 
-void SocketCall::change(SocketChange wanted, bool needs_socket) {
+void SocketCall::commit_change(SocketChange wanted, bool needs_socket) {
   const SocketId id = needs_socket ? std::get<SendToSocket>(wanted).id : SocketId();
   // A socket whose client has left can still be closed, because that discards its deferred messages.
   const bool closes = needs_socket && std::get<SendToSocket>(wanted).payload.kind == Payload::Kind::close;
@@ -191,7 +196,8 @@ void SocketCall::change(SocketChange wanted, bool needs_socket) {
                      .remedy = "GET /v1/sockets/{key} lists the open ones."});
     reply_text(scope_.transaction_id == 0 ? 204 : 202);
   };
-  row_.start(request().key, worker::RowEdit::Kind::change, edit, on_end, {.turn = scope_.transaction_id});
+  row_edit_.start(request().key, worker::RowEdit::Kind::change, edit, on_end,
+                  {.turn = scope_.transaction_id});
 }
 
 }  // namespace ringside::sockets

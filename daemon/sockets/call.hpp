@@ -18,7 +18,8 @@ inline constexpr int socket_is_gone = 205;
 
 class SocketCall final : public worker::KeyCall, keys::AccessGuard::Listener {
  public:
-  explicit SocketCall(worker::HttpExchange& owner) : worker::KeyCall(owner), row_(context_, handoff_test()) {}
+  explicit SocketCall(worker::HttpExchange& owner)
+      : worker::KeyCall(owner), row_edit_(context_, handoff_test()) {}
 
  private:
   void start(const worker::IncomingRequest&, bool end) override;
@@ -26,13 +27,14 @@ class SocketCall final : public worker::KeyCall, keys::AccessGuard::Listener {
   void send_end(const http::Trailers&) override;
   void cancel() override;
 
-  void take_push(const api::Query&);
-  void take_report(const api::Query&);
-  void hold_opens(SocketId closing);        // makes new sockets wait until this one has closed
-  void defer(SocketId, const api::Query&);  // stores a socket message for later delivery
-  void list(const api::Query&, std::string_view path);
-  void send(const api::Query&, std::string_view id);
-  void change(SocketChange, bool needs_socket);
+  void handle_push(const api::Query&);
+  void handle_report(const api::Query&);
+  void delay_opens_until_closed(SocketId closing);  // makes new sockets wait until this one has closed
+  void defer_message(SocketId, const api::Query&);  // stores a socket message for later delivery
+  void reply_with_list(const api::Query&, std::string_view path);
+  void send_or_close(const api::Query&, std::string_view id);
+  // With `needs_socket`, responds with 404 if the change's socket isn't open.
+  void commit_change(SocketChange, bool needs_socket);
 
   // Callbacks for announcement_, which only needs to be held and does no work.
   void on_granted(keys::StateSnapshot&&) override {}
@@ -41,7 +43,7 @@ class SocketCall final : public worker::KeyCall, keys::AccessGuard::Listener {
 
   SocketRegistryPtr registry_;   // the socket registry that the last edit saw
   bool is_outbox_full_ = false;  // the last edit found the outbox full
-  worker::RowEdit row_;
+  worker::RowEdit row_edit_;
   // While this is held, new sockets of the key wait for the close that the call has announced.
   keys::AccessGuard announcement_{*context_.access_guards, *this};
 };

@@ -1,3 +1,5 @@
+// Implements the effects `socket`, `broadcast` and `disconnect`. An effect is an action that the app requests
+// in its response. A turn is a request's exclusive access to its key, and its changes are committed together.
 #include "daemon/sockets/effects.hpp"
 
 #include "daemon/sockets/wire.hpp"

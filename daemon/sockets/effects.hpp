@@ -5,6 +5,7 @@
 
 namespace ringside::sockets {
 
+// An effect is an action that the app requests in its response.
 [[nodiscard]] std::span<const worker::EffectType> effects();
 
 }  // namespace ringside::sockets

@@ -14,7 +14,7 @@ using worker::Endpoint;
 
 // Calls stay out of the key's history of recent requests, because a key with busy sockets would push the
 // app's requests out of it.
-constexpr Endpoint of_apps(Endpoint::Paths paths) {
+constexpr Endpoint app_endpoint(Endpoint::Paths paths) {
   return {.path = sockets_path,
           .paths = paths,
           .make_call = worker::make_call<SocketCall>,
@@ -26,8 +26,8 @@ constexpr Endpoint of_apps(Endpoint::Paths paths) {
 }
 
 constexpr Endpoint endpoints[] = {
-    of_apps(Endpoint::Paths::exact_or_key),
-    of_apps(Endpoint::Paths::key_segment),
+    app_endpoint(Endpoint::Paths::exact_or_key),
+    app_endpoint(Endpoint::Paths::key_segment),
     {.path = push_path,
      .paths = Endpoint::Paths::exact,
      .make_call = worker::make_call<SocketCall>,
@@ -46,29 +46,29 @@ constexpr Endpoint endpoints[] = {
 
 // Only the response to an open or a message goes to the member that has the client's connection, which
 // enforces the socket's TTL.
-bool reaches_entry(const worker::IncomingRequest& request, int) {
+bool reaches_entry_member(const worker::IncomingRequest& request, int) {
   return request.event && !request.is_delivery();
 }
 
-constexpr worker::ResponseField response_fields[] = {{ttl_field, reaches_entry}};
+constexpr worker::ResponseField response_fields[] = {{ttl_field, reaches_entry_member}};
 
-std::unique_ptr<worker::FeatureNode> start(worker::NodeSetup& setup) {
+std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup& setup) {
   return std::make_unique<Node>(setup);
 }
 
 }  // namespace
 
 const worker::Feature& feature() {
-  static const worker::Feature all{.tables = tables(),
-                                   .start = start,
-                                   .endpoints = endpoints,
-                                   .effects = effects(),
-                                   .response_fields = response_fields,
-                                   .response_fields_hint =
-                                       "; one that accepts a socket or a socket message can also set "
-                                       "Ringside-Socket-State and Ringside-Socket-TTL",
-                                   .command_line = &command_line()};
-  return all;
+  static const worker::Feature declaration{.tables = tables(),
+                                           .start = make_node,
+                                           .endpoints = endpoints,
+                                           .effects = effects(),
+                                           .response_fields = response_fields,
+                                           .response_fields_hint =
+                                               "; one that accepts a socket or a socket message can also set "
+                                               "Ringside-Socket-State and Ringside-Socket-TTL",
+                                           .command_line = &command_line()};
+  return declaration;
 }
 
 }  // namespace ringside::sockets

@@ -17,15 +17,15 @@ namespace {
 // bounds their total.
 constexpr std::size_t usual_buffer_bytes = 4096;
 
-Connection::Attempt attempt_of(const MessageRequest::Answer& answer) {
+Connection::Attempt attempt_outcome_of(const MessageRequest::Answer& answer) {
   using enum Connection::Attempt;
   using enum api::Code;
   if (!answer.error)
     return answer.status == 503                           ? declined
            : answer.status == 502 || answer.status == 504 ? unanswered
                                                           : answered;
-  constexpr std::array lasting{effect_refused, bad_request, bad_key, reserved_path};
-  if (std::ranges::count(lasting, *answer.error) > 0) return answered;
+  constexpr std::array permanent_errors{effect_refused, bad_request, bad_key, reserved_path};
+  if (std::ranges::count(permanent_errors, *answer.error) > 0) return answered;
   return answer.error == app_error   ? app_lost
          : answer.error == app_ended ? member_lost
          : answer.error == timeout   ? unanswered
@@ -34,9 +34,9 @@ Connection::Attempt attempt_of(const MessageRequest::Answer& answer) {
 
 }  // namespace
 
-HeldSocket::HeldSocket(HeldSockets& all, worker::Downstream& client, Handshake of)
-    : handshake(std::move(of)),
-      all_(all),
+HeldSocket::HeldSocket(HeldSockets& all, worker::Downstream& client, Handshake handshake_info)
+    : handshake(std::move(handshake_info)),
+      worker_sockets_(all),
       context_(all.context_),
       client_(&client),
       timer_(context_.timers, [this] { schedule(); }) {}
@@ -53,9 +53,9 @@ void HeldSocket::accept(const AcceptedSocket& accepted) {
   client_->send_reply(head, false);
   const bool is_closed =
       !core_.takes_frames() && core_.ending().cause == Cause::app;  // the owner's close arrived first
-  if (accepted.feed) follow(*accepted.feed, accepted.feed_awaits_body);
-  if (is_closed) closed_by_owner(core_.ending());
-  is_blocked_ = true;  // frames may have come with the handshake
+  if (accepted.feed) follow_stream(*accepted.feed, accepted.feed_awaits_body);
+  if (is_closed) on_closed_by_owner(core_.ending());
+  has_paused_input_ = true;  // frames may have come with the handshake
   schedule();
 }
 
@@ -73,8 +73,8 @@ std::size_t HeldSocket::input_room() const {
 void HeldSocket::input(std::string_view data) {
   if (data.empty()) return;
   input_ += data;
-  is_blocked_ = input_room() == 0;
-  core_.heard();
+  has_paused_input_ = input_room() == 0;
+  core_.on_client_input();
   schedule();
 }
 
@@ -89,7 +89,7 @@ void HeldSocket::client_reset() {
 }
 
 void HeldSocket::drained() {
-  if (!output_.empty() || memory_ > usual_buffer_bytes) schedule();
+  if (!output_.empty() || counted_memory_ > usual_buffer_bytes) schedule();
 }
 
 void HeldSocket::client_left() {
@@ -108,8 +108,8 @@ void HeldSocket::end_when_idle() {
   schedule();
 }
 
-void HeldSocket::closed_by_owner(Connection::End why) {
-  const bool waits = why.cause == Cause::app && feed_ && takes_feed() && feed_->end_at_tail();
+void HeldSocket::on_closed_by_owner(Connection::End why) {
+  const bool waits = why.cause == Cause::app && feed_ && accepts_stream_data() && feed_->end_at_tail();
   core_.unlisted(Clock::now() + (waits ? Duration(limits::socket_close_time) : Duration()), std::move(why));
   schedule();
 }
@@ -120,7 +120,7 @@ void HeldSocket::send(ClientOutput::Item item) {
   schedule();
 }
 
-void HeldSocket::send_own(std::string bytes, bool is_paced) {
+void HeldSocket::send_unshared(std::string bytes, bool is_paced) {
   send({std::make_shared<const OutputBytes>(std::move(bytes), context_.metrics.sockets_bytes), is_paced});
 }
 
@@ -128,7 +128,7 @@ void HeldSocket::send_own(std::string bytes, bool is_paced) {
 // alive.
 void HeldSocket::send_heartbeat(const std::string& text) {
   if (text.empty() || output_.backlog() > limits::socket_input_bytes) return;
-  send_own(encode_for_client({Payload::Kind::text, keys::Value::make(text)}, handshake.is_websocket));
+  send_unshared(encode_for_client({Payload::Kind::text, keys::Value::make(text)}, handshake.is_websocket));
 }
 
 void HeldSocket::set_ttl(Instant now, Millis ttl) {
@@ -140,14 +140,15 @@ void HeldSocket::set_ttl(Instant now, Millis ttl) {
 // after its client has vanished.
 void HeldSocket::measure_progress(Instant now) {
   const std::int64_t acknowledged = client_->reply_progress(output_.sent());
-  const bool was_congested = std::cmp_greater(unacknowledged_, usual_buffer_bytes);
-  if (acknowledged > acknowledged_ && (was_congested || !handshake.is_websocket)) core_.client_read(now);
-  acknowledged_ = acknowledged;
-  unacknowledged_ = output_.sent() - acknowledged + static_cast<std::int64_t>(output_.backlog());
+  const bool was_congested = std::cmp_greater(unacknowledged_bytes_, usual_buffer_bytes);
+  if (acknowledged > acknowledged_bytes_ && (was_congested || !handshake.is_websocket))
+    core_.client_read(now);
+  acknowledged_bytes_ = acknowledged;
+  unacknowledged_bytes_ = output_.sent() - acknowledged + static_cast<std::int64_t>(output_.backlog());
 }
 
 void HeldSocket::schedule() {
-  if (!std::exchange(is_scheduled_, true)) all_.schedule(*this);
+  if (!std::exchange(is_scheduled_, true)) worker_sockets_.schedule(*this);
 }
 
 // --- processing
@@ -159,34 +160,34 @@ bool HeldSocket::advance(Instant now) {
     measure_progress(now);
   if (const auto answer = request_ ? request_->answer() : std::nullopt) handle_response(now, *answer);
   if (!core_.is_sending()) release_slot();
-  pass_output(now);
+  write_output_to_client(now);
   read_frames();
   if (core_.is_leaving() && !core_.has_messages() && !has_unread_input()) core_.end(HeldSockets::leaving());
-  core_.set_backpressure(!input_.empty() && !takes_data());
-  for (Step step; (step = core_.poll(now)) != Step::none; carry_out(now, step))
+  core_.set_backpressure(!input_.empty() && !should_read_input());
+  for (Step step; (step = core_.poll(now)) != Step::none; carry_out_step(now, step))
     if (step == Step::remove) return false;
 
   if (!core_.is_sending()) release_slot();
   if (!request_) core_.free_dropped_message();
   if (const Instant wake = core_.wake_at(); wake < (timer_.pending() ? timer_.due() : never)) timer_.at(wake);
-  if (client_ != nullptr && input_room() > 0 && std::exchange(is_blocked_, false)) {
+  if (client_ != nullptr && input_room() > 0 && std::exchange(has_paused_input_, false)) {
     client_->more_body();
     if (core_.is_leaving()) schedule();  // there may be no more input, and then the socket is idle
   }
-  count_memory();
+  update_memory_gauge();
   return true;
 }
 
 // After a 3xx or 4xx the owner has already closed the socket, and the close reason arrives as socket output.
 void HeldSocket::handle_response(Instant now, MessageRequest::Answer answer) {
   using enum Connection::Attempt;
-  all_.bytes_in_flight_ -= core_.message().data.size();
-  all_.give_back(std::move(request_));
-  const auto attempt = attempt_of(answer);
+  worker_sockets_.bytes_in_flight_ -= core_.message().data.size();
+  worker_sockets_.recycle_request(std::move(request_));
+  const auto attempt = attempt_outcome_of(answer);
   core_.attempt_ended(now, attempt, context_.rng, answer.retry_after);
   // A message keeps its limiter slot during a short backoff, but gives it up if the wait may be long.
   if (attempt == declined || attempt == unanswered || !core_.takes_frames() ||
-      limiter_ == &all_.last_attempts_)
+      limiter_ == &worker_sockets_.last_attempt_limiter_)
     release_slot();
   if (answer.ttl) set_ttl(now, *answer.ttl);
   if (answer.status == socket_is_gone) return core_.give_up(HeldSockets::unlisted());
@@ -199,7 +200,7 @@ void HeldSocket::handle_response(Instant now, MessageRequest::Answer answer) {
 
 // Reading ahead lets us see pings and the Close frame behind queued messages. Beyond these limits we stop
 // reading, and TCP applies backpressure.
-bool HeldSocket::takes_data() const {
+bool HeldSocket::should_read_input() const {
   if (has_input_ended_ || was_reset_) return true;  // the rest is at most what the kernel has buffered
   if (core_.message_bytes() < limits::socket_input_bytes) return true;
   return core_.message_bytes() < limits::socket_queue_bytes &&
@@ -207,27 +208,28 @@ bool HeldSocket::takes_data() const {
 }
 
 bool HeldSocket::has_unread_input() const {
-  return client_ != nullptr && (!input_.empty() || is_blocked_ || frames_.bytes() > 0);
+  return client_ != nullptr && (!input_.empty() || has_paused_input_ || frame_reader_.bytes() > 0);
 }
 
 void HeldSocket::read_frames() {
   std::string_view rest = input_;
   while (core_.takes_frames()) {
     answer_ping();
-    auto received = frames_.next(rest, takes_data());
+    auto received = frame_reader_.next(rest, should_read_input());
     if (!received && has_input_ended_) core_.end({Cause::vanished, websocket::abnormal_closure});
     if (!received) break;
-    take(std::move(*received));
+    handle_frame(std::move(*received));
   }
   input_.erase(0, input_.size() - (core_.takes_frames() ? rest.size() : 0));
   if (input_.empty()) input_.shrink_to_fit();
-  if (!core_.takes_frames()) std::exchange(frames_, websocket::FrameReader(limits::socket_message_bytes));
+  if (!core_.takes_frames())
+    std::exchange(frame_reader_, websocket::FrameReader(limits::socket_message_bytes));
 }
 
 // A client that does not read its pongs gets only the one for its last ping (RFC 6455 5.5.3).
 void HeldSocket::answer_ping() {
-  if (ping_ && output_.takes_control())
-    send_control(websocket::frame(websocket::Opcode::pong, *std::exchange(ping_, std::nullopt)));
+  if (unanswered_ping_ && output_.takes_control())
+    send_control(websocket::frame(websocket::Opcode::pong, *std::exchange(unanswered_ping_, std::nullopt)));
 }
 
 void HeldSocket::send_control(std::string_view frame) {
@@ -236,10 +238,10 @@ void HeldSocket::send_control(std::string_view frame) {
   schedule();
 }
 
-void HeldSocket::take(websocket::Received received) {
+void HeldSocket::handle_frame(websocket::Received received) {
   using enum websocket::Opcode;
   if (received.opcode == pong) return;
-  if (received.opcode == ping) return void(ping_ = std::move(received.data));
+  if (received.opcode == ping) return void(unanswered_ping_ = std::move(received.data));
   if (received.opcode != binary && !is_utf8(received.data))
     return core_.end({Cause::invalid, websocket::invalid_data, "a text message is not valid UTF-8"});
   if (received.opcode == close)
@@ -252,7 +254,7 @@ void HeldSocket::take(websocket::Received received) {
   core_.add_message({std::move(received.data), received.opcode == text}, handshake.timeout);
 }
 
-void HeldSocket::carry_out(Instant now, Connection::Step step) {
+void HeldSocket::carry_out_step(Instant now, Connection::Step step) {
   using enum Connection::Step;
   switch (step) {
     case send_message: return acquire_slot(now);
@@ -260,15 +262,16 @@ void HeldSocket::carry_out(Instant now, Connection::Step step) {
       return send_control(handshake.is_websocket ? websocket::frame(websocket::Opcode::ping, {}) : ":\n");
     case heartbeat: return send_heartbeat(handshake.heartbeat.send);
     case drop_output: return output_.drop();
-    case announce_close: return all_.announcements_.add(handshake.key, handshake.id, handshake.timeout);
-    case withdraw_announcement: return all_.announcements_.withdraw(handshake.id.number);
-    case report_end: return all_.report_close(handshake.key, handshake.id, core_.ending());
+    case announce_close:
+      return worker_sockets_.announcements_.add(handshake.key, handshake.id, handshake.timeout);
+    case withdraw_announcement: return worker_sockets_.announcements_.withdraw(handshake.id.number);
+    case report_end: return worker_sockets_.report_close(handshake.key, handshake.id, core_.ending());
     case close_client: {
       const Payload close{Payload::Kind::close, keys::Value::make(core_.ending().reason),
                           core_.ending().code};
       output_.add({std::make_shared<const OutputBytes>(encode_for_client(close, handshake.is_websocket),
                                                        context_.metrics.sockets_bytes)});
-      return pass_output(now);
+      return write_output_to_client(now);
     }
     case abort_client: return client_->abort_reply();
     case none:
@@ -279,7 +282,8 @@ void HeldSocket::carry_out(Instant now, Connection::Step step) {
 // Last attempts run one at a time, so that a message that crashes the app does not also use up the last
 // attempts of other messages.
 void HeldSocket::acquire_slot(Instant now) {
-  MessageLimiter& limiter = core_.is_last_attempt() ? all_.last_attempts_ : all_.messages_;
+  MessageLimiter& limiter =
+      core_.is_last_attempt() ? worker_sockets_.last_attempt_limiter_ : worker_sockets_.message_limiter_;
   if (limiter_ == &limiter) return send_message(now);
   release_slot();
   limiter_ = &limiter;
@@ -293,12 +297,12 @@ void HeldSocket::release_slot() {
 void HeldSocket::send_message(Instant now) {
   const Connection::Message& message = core_.message();
   const Millis time = core_.time_for_attempt(now);
-  if (time == Millis::zero() || !all_.has_room_in_flight(message.data.size())) {
+  if (time == Millis::zero() || !worker_sockets_.has_room_in_flight(message.data.size())) {
     core_.attempt_ended(now, Connection::Attempt::postponed, context_.rng);
     return schedule();
   }
-  all_.bytes_in_flight_ += message.data.size();
-  request_ = all_.take_request();
+  worker_sockets_.bytes_in_flight_ += message.data.size();
+  request_ = worker_sockets_.take_request();
   worker::OwnRequest request{
       .key = handshake.key,
       .method = "POST",
@@ -307,7 +311,7 @@ void HeldSocket::send_message(Instant now) {
       .type = message.is_text ? "text/plain; charset=utf-8" : "application/octet-stream",
       .timeout = time == context_.config.forward.timeout ? std::nullopt : std::optional(time)};
   std::string text;  // the request points into it
-  if (all_.defers_messages()) {
+  if (worker_sockets_.defers_messages()) {
     const Connection::Deferral deferral = core_.defer(now);
     request.is_state_call = true;
     request.target = text = std::string(report_path) + "?defer=" + to_string(handshake.id) +
@@ -324,9 +328,9 @@ void HeldSocket::send_message(Instant now) {
   request_->send(request, [this] { schedule(); });
 }
 
-void HeldSocket::pass_output(Instant now) {
+void HeldSocket::write_output_to_client(Instant now) {
   if (core_.is_opening()) return;
-  if (feed_ && !takes_feed()) feed_.reset();
+  if (feed_ && !accepts_stream_data()) feed_.reset();
   if (client_ == nullptr) return void(output_ = {});
   output_.send(*client_);
   if (core_.set_backlog(now, output_.backlog())) measure_progress(now);
@@ -340,28 +344,29 @@ void HeldSocket::pass_output(Instant now) {
 // received all output.
 void HeldSocket::end_connection(Instant now) {
   const std::uint16_t code = core_.ending().code;
-  const bool should_return = code == websocket::service_restart || code == websocket::try_again_later ||
-                             code == websocket::abnormal_closure;
-  if (handshake.is_websocket || !should_return) return client_->send_reply_end({});
+  const bool should_reconnect = code == websocket::service_restart || code == websocket::try_again_later ||
+                                code == websocket::abnormal_closure;
+  if (handshake.is_websocket || !should_reconnect) return client_->send_reply_end({});
   if (client_->reply_progress(output_.sent()) >= output_.sent())
     return core_.abort_at(now + limits::event_stream_break_time);
   timer_.after(limits::event_stream_break_time);
 }
 
 std::size_t HeldSocket::queued_bytes() const {
-  return frames_.memory() + core_.message_bytes() + output_.own_memory();
+  return frame_reader_.memory() + core_.message_bytes() + output_.own_memory();
 }
 
-void HeldSocket::count_memory() {
+void HeldSocket::update_memory_gauge() {
   const std::size_t buffers = client_ == nullptr ? 0 : client_->buffer_bytes();
   const std::size_t bytes = queued_bytes() + (input_.empty() ? 0 : input_.capacity()) +
                             (buffers > usual_buffer_bytes ? buffers : 0);
-  context_.metrics.sockets_bytes.add(static_cast<std::int64_t>(bytes - std::exchange(memory_, bytes)));
+  context_.metrics.sockets_bytes.add(
+      static_cast<std::int64_t>(bytes - std::exchange(counted_memory_, bytes)));
 }
 
 // --- the stream
 
-void HeldSocket::follow(const Result<streams::StreamRead, api::Problem>& read, bool awaits_body) {
+void HeldSocket::follow_stream(const Result<streams::StreamRead, api::Problem>& read, bool awaits_body) {
   if (!read) {
     const api::CodeRow& error = api::row(read.error().code);
     const std::string name(error.name);
@@ -377,7 +382,7 @@ void HeldSocket::follow(const Result<streams::StreamRead, api::Problem>& read, b
 
 // Whether stream data is still sent to the client. The socket must have been accepted. A socket that is
 // missing from the registry qualifies, because the app's close may still arrive.
-bool HeldSocket::takes_feed() const {
+bool HeldSocket::accepts_stream_data() const {
   if (core_.takes_frames()) return true;
   return core_.takes_output() && !core_.has_expired() &&
          (core_.ending().cause == Cause::app || core_.ending().cause == Cause::unlisted);
@@ -416,7 +421,7 @@ void HeldSocket::Feed::send_reply(const http::ResponseHead& head, bool) {
 }
 
 void HeldSocket::Feed::send_reply_body(std::string_view data) {
-  if (socket_.takes_feed()) socket_.send_own(std::string(data), true);
+  if (socket_.accepts_stream_data()) socket_.send_unshared(std::string(data), true);
 }
 
 void HeldSocket::Feed::send_reply_end(const http::Trailers&) {

@@ -40,7 +40,7 @@ class HeldSocket {
   void input(std::string_view);                  // may exceed input_room() only just before client_left()
   void input_ended();
   void client_reset();  // input that arrived before the reset is still delivered afterwards
-  void drained();
+  void drained();       // the connection can take more output
   void client_left();
 
   const Handshake handshake;
@@ -75,57 +75,59 @@ class HeldSocket {
     net::Timer body_timer_{socket_.context_.timers, [this] { resume(); }};
   };
 
-  void follow(const Result<streams::StreamRead, api::Problem>&, bool awaits_body);
-  [[nodiscard]] bool takes_feed() const;  // whether stream data is still sent to the client
-  void closed_by_owner(Connection::End);
-  void schedule();
+  void follow_stream(const Result<streams::StreamRead, api::Problem>&, bool awaits_body);
+  [[nodiscard]] bool accepts_stream_data() const;  // whether stream data is still sent to the client
+  void on_closed_by_owner(Connection::End);
+  void schedule();  // has advance() called later in this iteration of the event loop
   void end(Connection::End);
   // For a member that is leaving. The Close frame has to wait for the queued messages, and until the client
   // has it, the client will go on sending. So the socket stays fully open until all of its input has been
   // handled.
   void end_when_idle();
   void send(ClientOutput::Item);
-  void send_own(std::string bytes, bool is_paced = false);  // bytes that no other socket shares
+  void send_unshared(std::string bytes, bool is_paced = false);  // bytes that no other socket shares
   void send_heartbeat(const std::string& text);
   void set_ttl(Instant now, Millis);
+  // Checks how much output the client has acknowledged over TCP.
   void measure_progress(Instant now);
   [[nodiscard]] bool advance(Instant now);  // false: the socket is to be destroyed
   void handle_response(Instant now, MessageRequest::Answer);
-  [[nodiscard]] bool takes_data() const;  // whether to read more input; false applies backpressure
+  [[nodiscard]] bool should_read_input() const;  // whether to read more input; false applies backpressure
   [[nodiscard]] bool has_unread_input() const;
   void read_frames();
-  void take(websocket::Received);
-  void carry_out(Instant now, Connection::Step);
+  void handle_frame(websocket::Received);
+  void carry_out_step(Instant now, Connection::Step);
+  // A slot is a MessageLimiter's permission to have one message in flight.
   void acquire_slot(Instant now);
   void release_slot();
   void send_message(Instant now);
-  void pass_output(Instant now);
+  void write_output_to_client(Instant now);
   void end_connection(Instant now);
   void answer_ping();
   void send_control(std::string_view frame);
   [[nodiscard]] std::size_t queued_bytes() const;  // messages and output, without the OutputBytes
-  void count_memory();
+  void update_memory_gauge();
 
-  HeldSockets& all_;  // this worker's sockets
+  HeldSockets& worker_sockets_;  // this worker's sockets
   worker::Context& context_;
   worker::Downstream* client_;  // null: the connection is gone
   Connection core_;             // the state machine
   Instant accepted_at_ = never;
-  bool is_scheduled_ = false, has_input_ended_ = false, was_reset_ = false, is_blocked_ = false;
+  bool is_scheduled_ = false, has_input_ended_ = false, was_reset_ = false, has_paused_input_ = false;
   bool has_owners_output_ = false;  // some output from the owner has arrived
 
   std::string input_;  // input that has not been parsed yet
-  websocket::FrameReader frames_{limits::socket_message_bytes};
-  std::unique_ptr<MessageRequest> request_;  // null: none is in flight
-  MessageLimiter* limiter_ = nullptr;        // where the message is queued or holds a slot
-  std::optional<std::string> ping_;          // payload of the last unanswered ping
+  websocket::FrameReader frame_reader_{limits::socket_message_bytes};
+  std::unique_ptr<MessageRequest> request_;     // null: none is in flight
+  MessageLimiter* limiter_ = nullptr;           // where the message is queued or holds a slot
+  std::optional<std::string> unanswered_ping_;  // payload of the last unanswered ping
 
   OutputFilter filter_;
   ClientOutput output_;
   std::unique_ptr<Feed> feed_;
   // The bytes that the client had and had not acknowledged over TCP at the last measurement.
-  std::int64_t acknowledged_ = 0, unacknowledged_ = 0;
-  std::size_t memory_ = 0;  // this socket's part of the memory gauge, without the OutputBytes
+  std::int64_t acknowledged_bytes_ = 0, unacknowledged_bytes_ = 0;
+  std::size_t counted_memory_ = 0;  // this socket's part of the memory gauge, without the OutputBytes
   net::Timer timer_;
 };
 
@@ -143,6 +145,7 @@ class SocketLink final : public worker::Takeover {
   void client_left() override {
     if (socket_ != nullptr) std::exchange(socket_, nullptr)->client_left();
   }
+  // The client has got another response instead of the socket.
   void declined() override {
     if (socket_ != nullptr) std::exchange(socket_, nullptr)->refused();
   }

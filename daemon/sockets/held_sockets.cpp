@@ -14,23 +14,23 @@ HeldSockets::HeldSockets(worker::Context& context, OutputRouter& router, std::si
                          std::function<void()> on_progress)
     : context_(context),
       router_(router),
-      worker_(worker),
-      first_(std::uint64_t{worker} << SocketId::worker_shift | 1),
+      worker_index_(worker),
+      first_number_(std::uint64_t{worker} << SocketId::worker_shift | 1),
       // Leave most of the capacity for other requests and for other entry members.
-      messages_(static_cast<std::size_t>(context.config.forward.queue_per_key) / 4 + 1,
-                static_cast<std::size_t>(context.config.forward.in_flight + 1) / 2),
+      message_limiter_(static_cast<std::size_t>(context.config.forward.queue_per_key) / 4 + 1,
+                       static_cast<std::size_t>(context.config.forward.in_flight + 1) / 2),
       pusher_(context, std::move(on_progress)) {
-  router_.connect(worker_, [this] { context_.batch.post([this] { take_outputs(); }); });
+  router_.connect(worker_index_, [this] { context_.batch.post([this] { dispatch_outputs(); }); });
 }
 
 HeldSockets::~HeldSockets() {
-  router_.connect(worker_, nullptr);
+  router_.connect(worker_index_, nullptr);
 }
 
 // --- sockets
 
 std::optional<api::Problem> HeldSockets::validation_error() const {
-  if (!takes_sockets_ || gives_up_sockets(*context_.view))
+  if (!accepts_sockets_ || gives_up_sockets(*context_.view))
     return api::Problem{api::Code::draining, "this member is leaving"};
   if (worker::descriptors_are_scarce(context_))
     return api::Problem{api::Code::overloaded, "this member is running out of file descriptors (ulimit -n)"};
@@ -42,26 +42,26 @@ std::optional<api::Problem> HeldSockets::validation_error() const {
 Result<HeldSocket*, api::Problem> HeldSockets::add(const http::RequestHead& head, const worker::Route& route,
                                                    worker::Downstream& client) {
   if (auto refusal = validation_error()) return std::move(*refusal);
-  if (next_ == first_) {
+  if (next_number_ == first_number_) {
     ++router_.workers_with_sockets;
     audit_timer_.after(limits::socket_audit);
   }
   const Millis timeout = route.matched->rule.timeout.value_or(context_.config.forward.timeout);
-  HeldSocket::Handshake handshake{{router_.self, next_},
+  HeldSocket::Handshake handshake{{router_.self, next_number_},
                                   route.key,
                                   route.target,
                                   timeout == Millis::zero() ? limits::timeout_max : timeout,
                                   worker::asks_for_websocket(head),
                                   route.matched->rule.heartbeat};
-  return &sockets_.try_emplace(next_++, *this, client, std::move(handshake)).first->second;
+  return &sockets_.try_emplace(next_number_++, *this, client, std::move(handshake)).first->second;
 }
 
 // The write batch flushes links before connections, so registering as a link lets the output of all sockets
 // go out together. If a key has a backlog of messages, each one waits for many turns anyway, so its
 // completion is delayed briefly and processed in a batch, which is cheaper.
 void HeldSockets::schedule(HeldSocket& socket) {
-  scheduled_.push_back(socket.handshake.id.number);
-  const bool may_wait = socket.request_ && scheduled_.size() < limits::socket_batch &&
+  scheduled_numbers_.push_back(socket.handshake.id.number);
+  const bool may_wait = socket.request_ && scheduled_numbers_.size() < limits::socket_batch &&
                         socket.limiter_->has_backlog_for(socket.handshake.key);
   if (!may_wait) return context_.batch.flush_link(*this);
   if (!batch_timer_.pending()) batch_timer_.after(limits::socket_batch_time);
@@ -69,15 +69,15 @@ void HeldSockets::schedule(HeldSocket& socket) {
 
 void HeldSockets::flush() {
   const Instant now = Clock::now();
-  for (const std::uint64_t number : std::exchange(scheduled_, {})) {
+  for (const std::uint64_t number : std::exchange(scheduled_numbers_, {})) {
     const auto at = sockets_.find(number);
     if (at == sockets_.end()) continue;
     at->second.is_scheduled_ = false;
     if (!at->second.advance(now)) remove(at->second);
   }
-  for (MessageLimiter* limiter : {&messages_, &last_attempts_})
+  for (MessageLimiter* limiter : {&message_limiter_, &last_attempt_limiter_})
     while (const auto number = limiter->next()) sockets_.at(*number).send_message(now);
-  if (context_.metrics.sockets_bytes.value() > limits::sockets_bytes) limit_memory();
+  if (context_.metrics.sockets_bytes.value() > limits::sockets_bytes) enforce_memory_limit();
 }
 
 void HeldSockets::remove(HeldSocket& socket) {
@@ -89,19 +89,19 @@ void HeldSockets::remove(HeldSocket& socket) {
     context_.metrics.sockets_open.add(-1);
     (context_.metrics.*by_cause[static_cast<std::size_t>(socket.core_.ending().cause)]).add();
   }
-  context_.metrics.sockets_bytes.add(-static_cast<std::int64_t>(socket.memory_));
+  context_.metrics.sockets_bytes.add(-static_cast<std::int64_t>(socket.counted_memory_));
   socket.release_slot();
   sockets_.erase(sockets_.find(socket.handshake.id.number));
 }
 
 // Closes the sockets that use the most memory first, so that one greedy client cannot push out modest ones.
-void HeldSockets::limit_memory() {
+void HeldSockets::enforce_memory_limit() {
   const Instant now = Clock::now();
-  if (now < limited_at_ + limits::socket_pause) return;
-  limited_at_ = now;
+  if (now < memory_checked_at_ + limits::socket_pause) return;
+  memory_checked_at_ = now;
   std::multimap<std::size_t, HeldSocket*, std::greater<>> largest;
   for (auto& [number, socket] : sockets_)
-    if (const std::size_t bytes = socket.memory_ + socket.output_.shared_memory();
+    if (const std::size_t bytes = socket.counted_memory_ + socket.output_.shared_memory();
         bytes > limits::sockets_bytes / limits::worker_sockets)
       largest.emplace(bytes, &socket);
   std::int64_t excess = context_.metrics.sockets_bytes.value() - limits::sockets_bytes / 8 * 7;
@@ -118,8 +118,8 @@ void HeldSockets::limit_memory() {
   }
 }
 
-// limit_memory() cannot free messages in flight, so they get only a part of the memory. The larger a message
-// is, the more room it must leave to others.
+// enforce_memory_limit() cannot free messages in flight, so they get only a part of the memory. The larger a
+// message is, the more room it must leave to others.
 bool HeldSockets::has_room_in_flight(std::size_t message_bytes) const {
   constexpr auto quarter = static_cast<std::size_t>(limits::sockets_bytes / 4);
   const std::size_t reserve = quarter / limits::socket_message_bytes * message_bytes;
@@ -127,15 +127,15 @@ bool HeldSockets::has_room_in_flight(std::size_t message_bytes) const {
 }
 
 std::unique_ptr<MessageRequest> HeldSockets::take_request() {
-  if (spare_.empty()) return std::make_unique<MessageRequest>(context_);
-  auto request = std::move(spare_.back());
-  spare_.pop_back();
+  if (spare_requests_.empty()) return std::make_unique<MessageRequest>(context_);
+  auto request = std::move(spare_requests_.back());
+  spare_requests_.pop_back();
   return request;
 }
 
-void HeldSockets::give_back(std::unique_ptr<MessageRequest> request) {
+void HeldSockets::recycle_request(std::unique_ptr<MessageRequest> request) {
   constexpr std::size_t spare_requests = 128;
-  if (spare_.size() < spare_requests) spare_.push_back(std::move(request));
+  if (spare_requests_.size() < spare_requests) spare_requests_.push_back(std::move(request));
 }
 
 void HeldSockets::cut(worker::Cut what) {
@@ -157,13 +157,13 @@ void HeldSockets::cut(worker::Cut what) {
 
 // --- output
 
-void HeldSockets::take_outputs() {
-  for (Output& output : router_.take(worker_))
-    output.process == router_.self ? deliver(output) : pusher_.add(std::move(output));
+void HeldSockets::dispatch_outputs() {
+  for (Output& output : router_.take(worker_index_))
+    output.process == router_.self ? deliver_to_sockets(output) : pusher_.add(std::move(output));
   pusher_.flush();
 }
 
-void HeldSockets::deliver(const Output& output) {
+void HeldSockets::deliver_to_sockets(const Output& output) {
   using enum OutputFilter::Verdict;
   const Payload& payload = output.payload;
   std::array<std::shared_ptr<const OutputBytes>, 2> encoded;  // by Handshake::is_websocket
@@ -173,13 +173,13 @@ void HeldSockets::deliver(const Output& output) {
     if (at == sockets_.end()) continue;
     HeldSocket& socket = at->second;
     const auto verdict = socket.filter_.judge(output);
-    if (verdict == lost || verdict == rolled_back) note_loss(socket.handshake.key);
+    if (verdict == lost || verdict == rolled_back) queue_loss_report(socket.handshake.key);
     if (verdict == lost || verdict == repeated) continue;
     socket.has_owners_output_ = true;
     if (payload.kind == Payload::Kind::close) {
       const auto cause =
           payload.code == websocket::abnormal_closure ? unlisted().cause : HeldSocket::Cause::app;
-      socket.closed_by_owner({cause, payload.code, std::string(payload.data->bytes())});
+      socket.on_closed_by_owner({cause, payload.code, std::string(payload.data->bytes())});
       continue;
     }
     if (socket.core_.has_expired()) continue;
@@ -194,7 +194,7 @@ void HeldSockets::deliver(const Output& output) {
 
 // Right after a rollback, new output looks late and is dropped. If the app were told at once, its snapshot
 // would be dropped too, which would cause another resume, and so on.
-void HeldSockets::note_loss(const std::string& key) {
+void HeldSockets::queue_loss_report(const std::string& key) {
   keys_with_loss_.insert(key);
   if (!loss_timer_.pending()) loss_timer_.after(limits::output_clock_skew);
 }
@@ -221,11 +221,11 @@ void HeldSockets::report_close(const std::string& key, SocketId id, const Connec
 // Repairs any difference between the socket registries and the actual connections, whether caused by a lost
 // response, by this member being wrongly declared dead, or by a restored backup.
 void HeldSockets::audit() {
-  scan_.run({router_.self, first_}, {router_.self, next_},
-            [this, began = Clock::now()](const std::optional<SocketScanner::Found>& listed) {
-              if (listed) reconcile(*listed, began);
-              audit_timer_.after(listed ? limits::socket_audit : limits::socket_sweep);
-            });
+  scanner_.run({router_.self, first_number_}, {router_.self, next_number_},
+               [this, began = Clock::now()](const std::optional<SocketScanner::Found>& listed) {
+                 if (listed) reconcile(*listed, began);
+                 audit_timer_.after(listed ? limits::socket_audit : limits::socket_sweep);
+               });
 }
 
 // A socket that is missing from the store is not closed at once, because its close code may still arrive from
@@ -246,9 +246,9 @@ void HeldSockets::reconcile(const SocketScanner::Found& listed, Instant read_at)
 // --- draining this member
 
 void HeldSockets::on_view(bool have_members_changed) {
-  if (worker_ == 0 && have_members_changed) {
-    orphans_.on_members();
-    sender_records_.on_members();
+  if (worker_index_ == 0 && have_members_changed) {
+    orphan_sweep_.on_membership_change();
+    sender_record_sweep_.on_membership_change();
   }
   if (gives_up_sockets(*context_.view)) return begin_to_leave();
   // With a short drain.timeout, the notice period would leave no time for the sockets.
@@ -257,17 +257,17 @@ void HeldSockets::on_view(bool have_members_changed) {
 }
 
 void HeldSockets::begin_to_leave() {
-  if (!std::exchange(takes_sockets_, false) || next_ == first_) return;
+  if (!std::exchange(accepts_sockets_, false) || next_number_ == first_number_) return;
   // The sockets are closed in the first half of the time, and messages that are left are deferred after that.
   const Duration time = context_.view->drain.deadline - net::wall_now();
   const Duration step = limits::socket_leave_step * std::ssize(context_.all_metrics.workers);
   leaving_ = {Clock::now(), std::clamp(time / 2 / (std::ssize(sockets_) + 1), Duration(), step),
               Clock::now() + time / 8 * 5, Clock::now() + time / 4 * 3, Clock::now() + time / 8 * 7};
-  leave();
+  close_next_sockets();
 }
 
 // Closes the sockets gradually, because clients reconnect at once and each open needs a turn.
-void HeldSockets::leave() {
+void HeldSockets::close_next_sockets() {
   const Instant now = Clock::now();
   auto next = sockets_.lower_bound(leaving_->next);
   for (; next != sockets_.end() && leaving_->next_at <= now; ++next) {
@@ -276,13 +276,13 @@ void HeldSockets::leave() {
     leaving_->next_at += leaving_->step;
   }
   // An attempt that is about to end is not abandoned at once, because its handler would then run twice.
-  const auto has_come = [now](Instant& time) {
+  const auto consume_if_due = [now](Instant& time) {
     if (now < time) return false;
     time = never;
     return true;
   };
-  const bool defers = has_come(leaving_->defer_at), abandons = has_come(leaving_->abandon_at),
-             closes = has_come(leaving_->close_at);
+  const bool defers = consume_if_due(leaving_->defer_at), abandons = consume_if_due(leaving_->abandon_at),
+             closes = consume_if_due(leaving_->close_at);
   if (defers || abandons || closes) {
     for (auto& [number, socket] : sockets_) {
       if (abandons && socket.request_) socket.request_->abandon();

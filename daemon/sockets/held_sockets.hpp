@@ -24,6 +24,7 @@ class HeldSockets final : net::Flushable {
   // client_left().
   [[nodiscard]] Result<HeldSocket*, api::Problem> add(const http::RequestHead&, const worker::Route&,
                                                       worker::Downstream&);
+  // Call when the view (this member's picture of the cluster) has changed.
   void on_view(bool have_members_changed);
   void cut(worker::Cut);  // aborts the selected kind of requests in flight
   [[nodiscard]] bool idle() const { return pusher_.idle(); }
@@ -37,38 +38,41 @@ class HeldSockets final : net::Flushable {
   void schedule(HeldSocket&);
   [[nodiscard]] bool has_room_in_flight(std::size_t message_bytes) const;
   [[nodiscard]] std::unique_ptr<MessageRequest> take_request();
-  void give_back(std::unique_ptr<MessageRequest>);  // keeps the object for reuse by take_request()
+  void recycle_request(std::unique_ptr<MessageRequest>);  // keeps the object for reuse by take_request()
   // Whether this member is about to exit, and therefore asks the owners to store the remaining messages for
   // later delivery.
   [[nodiscard]] bool defers_messages() const { return leaving_ && leaving_->defer_at == never; }
   void report_close(const std::string& key, SocketId, const Connection::End&);
 
   [[nodiscard]] std::optional<api::Problem> validation_error() const;  // why no socket can be added now
-  void take_outputs();
-  void deliver(const Output&);
-  void note_loss(const std::string& key);
+  void dispatch_outputs();
+  void deliver_to_sockets(const Output&);
+  void queue_loss_report(const std::string& key);
   void report_losses();
+  // Called at the end of the event loop iteration. Advances the scheduled sockets.
   void flush() override;
   void remove(HeldSocket&);
-  void limit_memory();
+  void enforce_memory_limit();
   void audit();  // checks the stored lists of sockets against the actual connections
+  // Reports the listed sockets that have no connection, and closes the connections that aren't listed.
   void reconcile(const SocketScanner::Found&, Instant read_at);
   void begin_to_leave();
-  void leave();
+  void close_next_sockets();
 
   worker::Context& context_;
   OutputRouter& router_;
-  const std::size_t worker_;
-  const std::uint64_t first_;  // the number of this worker's first socket
-  std::uint64_t next_ = first_;
+  const std::size_t worker_index_;
+  const std::uint64_t first_number_;  // the number of this worker's first socket
+  std::uint64_t next_number_ = first_number_;
   std::map<std::uint64_t, HeldSocket> sockets_;
-  std::vector<std::uint64_t> scheduled_;
-  std::vector<std::unique_ptr<MessageRequest>> spare_;
-  MessageLimiter messages_, last_attempts_{1, 1};
+  std::vector<std::uint64_t> scheduled_numbers_;
+  std::vector<std::unique_ptr<MessageRequest>> spare_requests_;
+  MessageLimiter message_limiter_, last_attempt_limiter_{1, 1};
   std::size_t bytes_in_flight_ = 0;  // total size of the messages in flight
-  Instant limited_at_{};
+  Instant memory_checked_at_{};
   std::set<std::string> keys_with_loss_;  // keys whose lost output has not been reported yet
 
+  // The schedule for closing this worker's sockets when the member shuts down.
   struct Leaving {
     Instant next_at;
     Duration step;  // interval between closing two sockets
@@ -81,19 +85,19 @@ class HeldSockets final : net::Flushable {
     Instant until = never;   // when to stop waiting for pending reports
   };
   std::optional<Leaving> leaving_;  // only if this worker has had sockets
-  bool takes_sockets_ = true;
+  bool accepts_sockets_ = true;
 
   Pusher pusher_;
   SocketReports reports_{context_, SocketReports::Repeats::until_confirmed};
   CloseAnnouncements announcements_{context_};
-  SocketScanner scan_{context_};
-  OrphanSweep orphans_{context_};
-  SenderRecordSweep sender_records_{context_};
+  SocketScanner scanner_{context_};
+  OrphanSweep orphan_sweep_{context_};
+  SenderRecordSweep sender_record_sweep_{context_};
   net::Timer batch_timer_{context_.timers, [this] { context_.batch.flush_link(*this); }};
   net::Timer audit_timer_{context_.timers, [this] { audit(); }};
   net::Timer loss_timer_{context_.timers, [this] { report_losses(); }};
   net::Timer leave_start_timer_{context_.timers, [this] { begin_to_leave(); }};
-  net::Timer leave_timer_{context_.timers, [this] { leave(); }};
+  net::Timer leave_timer_{context_.timers, [this] { close_next_sockets(); }};
 };
 
 }  // namespace ringside::sockets

@@ -25,7 +25,7 @@ class MessageRequest final : worker::Downstream {
   void send(const worker::OwnRequest& request, std::function<void()> on_end) {
     on_end_ = std::move(on_end);
     answer_ = {.error = api::Code::peer_unreachable};
-    unsent_ = request.body;
+    unsent_body_ = request.body;
     exchange_->start_from_node(request);
     more_body();
   }
@@ -36,14 +36,16 @@ class MessageRequest final : worker::Downstream {
     if (!on_end_) return;
     exchange_.leave();
     answer_ = {.error = api::Code::draining};
-    report();
+    notify_end();
   }
+  // Returns nullopt while the attempt is in flight.
   [[nodiscard]] std::optional<Answer> answer() const {
     return on_end_ ? std::nullopt : std::optional(answer_);
   }
 
  private:
-  void more_body() override { exchange_.send_body(unsent_); }
+  // The exchange calls these four, to ask for more of the request and to pass on the response.
+  void more_body() override { exchange_.send_body(unsent_body_); }
   void send_reply(const http::ResponseHead& head, bool end) override {
     const auto name = head.status < 400 ? std::nullopt : http::find(head.fields, "ringside-error");
     const api::CodeRow* const row = name ? api::find_row(*name) : nullptr;
@@ -52,15 +54,15 @@ class MessageRequest final : worker::Downstream {
       answer_.ttl = socket_ttl_of(http::find(head.fields, "ringside-socket-ttl").value_or(""));
     else if (const auto time = name ? std::nullopt : http::find(head.fields, http::Name::retry_after))
       answer_.retry_after = parse_retry_after(*time, net::wall_now());
-    if (end) report();
+    if (end) notify_end();
   }
-  void send_reply_end(const http::Trailers&) override { report(); }
-  void abort_reply() override { report(); }
-  void report() { std::exchange(on_end_, nullptr)(); }
+  void send_reply_end(const http::Trailers&) override { notify_end(); }
+  void abort_reply() override { notify_end(); }
+  void notify_end() { std::exchange(on_end_, nullptr)(); }
 
   std::function<void()> on_end_;
   Answer answer_;
-  std::string_view unsent_;
+  std::string_view unsent_body_;
   worker::ExchangeHandle exchange_;
 };
 

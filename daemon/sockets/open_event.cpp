@@ -40,7 +40,7 @@ std::string_view forwarded_host(const http::RequestHead& head) {
 }
 
 // Splits an authority, and leaves the port empty if it is the default of the scheme.
-routes::HostAndPort site_at(std::string_view scheme, std::string_view authority) {
+routes::HostAndPort normalised_site(std::string_view scheme, std::string_view authority) {
   auto site = routes::host_and_port(authority);
   if (site.port == (http::equals_ignore_case(scheme, "https") ? "443" : "80")) site.port = {};
   return site;
@@ -49,21 +49,23 @@ routes::HostAndPort site_at(std::string_view scheme, std::string_view authority)
 // Whether the page belongs to the site that the request was sent to. The scheme is not compared.
 bool is_own_page(const http::Origin& page, const http::RequestHead& head, bool trusts_proxy) {
   if (page.scheme != "https" && page.scheme != "http") return false;
-  const auto own = site_at(page.scheme, page.authority), direct = site_at(page.scheme, head.authority);
+  const auto page_site = normalised_site(page.scheme, page.authority),
+             direct = normalised_site(page.scheme, head.authority);
   const auto forwarded = trusts_proxy ? forwarded_host(head) : "";
-  const auto site = forwarded.empty() ? direct : site_at(page.scheme, forwarded);
-  if (own.host.empty() || !http::equals_ignore_case(own.host, site.host)) return false;
-  if (own.port == site.port) return true;
+  const auto site = forwarded.empty() ? direct : normalised_site(page.scheme, forwarded);
+  if (page_site.host.empty() || !http::equals_ignore_case(page_site.host, site.host)) return false;
+  if (page_site.port == site.port) return true;
   // Proxies often drop the port from the name (nginx's $host), and pass it in another header.
   if (!trusts_proxy || !site.port.empty()) return false;
-  return own.port == first_element_of(head, "x-forwarded-port") ||
-         (own.port == direct.port && http::equals_ignore_case(own.host, direct.host));
+  return page_site.port == first_element_of(head, "x-forwarded-port") ||
+         (page_site.port == direct.port && http::equals_ignore_case(page_site.host, direct.host));
 }
 
 bool matches_origin(const http::Origin& page, const http::Origin& pattern) {
-  const auto own = site_at(page.scheme, page.authority), listed = site_at(pattern.scheme, pattern.authority);
-  return http::equals_ignore_case(page.scheme, pattern.scheme) && own.port == listed.port &&
-         http::is_authority(page.authority) && routes::is_host(own.host, listed.host);
+  const auto page_site = normalised_site(page.scheme, page.authority),
+             listed = normalised_site(pattern.scheme, pattern.authority);
+  return http::equals_ignore_case(page.scheme, pattern.scheme) && page_site.port == listed.port &&
+         http::is_authority(page.authority) && routes::is_host(page_site.host, listed.host);
 }
 
 // Returns why the page may not open the socket, or an empty string if it may.
@@ -79,7 +81,9 @@ std::string origin_refusal(const http::RequestHead& head, const routes::Rule& ru
   // TLS may have been terminated by a load balancer that we know nothing about, so a plaintext connection
   // accepts both http and https origins.
   const bool is_tls = client.secured || (client.trusted && worker::is_forwarded_from_tls(head));
-  const auto shown = [](std::string_view text) { return quote(text.substr(0, limits::message_field_bytes)); };
+  const auto quote_truncated = [](std::string_view text) {
+    return quote(text.substr(0, limits::message_field_bytes));
+  };
   for (const http::Field& field : head.fields) {
     if (field.known != http::Name::origin) continue;
     const http::Origin page(field.value);
@@ -87,8 +91,8 @@ std::string origin_refusal(const http::RequestHead& head, const routes::Rule& ru
     const auto is_listed = [&page](const auto& each) { return matches_origin(page, http::Origin(each)); };
     if (std::ranges::any_of(rule.origins, is_listed)) continue;
     const auto forwarded = client.trusted ? forwarded_host(head) : "";
-    return "a page at " + shown(field.value) + " may not open a socket to " +
-           shown(forwarded.empty() ? head.authority : forwarded) + (is_tls ? " over TLS" : "");
+    return "a page at " + quote_truncated(field.value) + " may not open a socket to " +
+           quote_truncated(forwarded.empty() ? head.authority : forwarded) + (is_tls ? " over TLS" : "");
   }
   return "";
 }
@@ -108,7 +112,7 @@ std::string origin_of_site(const http::RequestHead& for_app, std::string_view ap
   else if (http::equals_ignore_case(authority, app.authority))
     scheme = app.scheme;
   if (worker::is_forwarded_from_tls(for_app)) scheme = "https";
-  if (site_at(scheme, authority).port.empty()) authority = routes::host_and_port(authority).host;
+  if (normalised_site(scheme, authority).port.empty()) authority = routes::host_and_port(authority).host;
   std::string origin = std::string(scheme).append("://").append(authority);
   std::ranges::transform(origin, origin.begin(), http::lower);
   return origin;
@@ -164,17 +168,17 @@ http::RequestHead open_event_of(const http::RequestHead& handshake) {
 
 // The result has one line for Host, one for the origin, and one for each of client_fields.
 std::string describe_client(const http::RequestHead& for_app, std::string_view app_origin) {
-  const auto kept = [](std::string_view value) {
+  const auto empty_if_too_long = [](std::string_view value) {
     return value.size() <= limits::message_field_bytes ? value : "";
   };
-  std::string lines(kept(for_app.authority));
+  std::string lines(empty_if_too_long(for_app.authority));
   lines.append("\n").append(origin_of_site(for_app, app_origin));
   for (const auto& [name, known] : client_fields) {
     std::string values;
     for (const http::Field& field : for_app.fields)
       if (field.known == known && http::equals_ignore_case(field.name, name))
         values.append(values.empty() ? "" : ", ").append(field.value);
-    lines.append("\n").append(kept(values));
+    lines.append("\n").append(empty_if_too_long(values));
   }
   return lines;
 }

@@ -15,22 +15,24 @@ void OutputRouter::send(std::vector<Output> outputs) {
   for (Output& output : outputs) {
     const ProcessId entry = output.process;
     if (entry != self) has_pushed = true;
-    entry == self ? to_sockets(std::move(output)) : put(entry % inboxes_.size(), std::move(output));
+    entry == self ? route_to_socket_workers(std::move(output))
+                  : add_to_inbox(entry % inboxes_.size(), std::move(output));
   }
 }
 
 void OutputRouter::receive(std::vector<SerialOutput> items) {
-  constexpr std::chrono::hours remembered{1};  // no duplicate arrives later than this
+  constexpr std::chrono::hours sender_memory_time{1};  // no duplicate arrives later than this
   const Instant now = Clock::now();
   const std::lock_guard lock(mutex_);
   for (auto& [serial, output] : items) {
     if (!senders_.contains(output.owner))
-      std::erase_if(senders_, [&](const auto& each) { return each.second.heard_at + remembered < now; });
+      std::erase_if(senders_,
+                    [&](const auto& each) { return each.second.heard_at + sender_memory_time < now; });
     Sender& sender = senders_[output.owner];
     if (serial != 0 && serial <= sender.serial) continue;
     sender = {std::max(serial, sender.serial), now};
     output.process = self;
-    to_sockets(std::move(output));
+    route_to_socket_workers(std::move(output));
   }
 }
 
@@ -56,7 +58,7 @@ bool OutputRouter::has_loss(const std::string& key) {
 
 // Splits the output by worker, relying on each worker's sockets being adjacent in the list. If all sockets
 // belong to one worker, as for a reply, the output is moved instead of copied.
-void OutputRouter::to_sockets(Output&& output) {
+void OutputRouter::route_to_socket_workers(Output&& output) {
   std::vector<std::uint64_t> all = std::move(output.sockets);
   for (auto begin = all.begin(), end = begin; begin != all.end(); begin = end) {
     const std::size_t worker = *begin >> SocketId::worker_shift;
@@ -64,14 +66,14 @@ void OutputRouter::to_sockets(Output&& output) {
                        [worker](auto number) { return number >> SocketId::worker_shift != worker; });
     if (begin == all.begin() && end == all.end()) {
       output.sockets = std::move(all);
-      return put(worker, std::move(output));
+      return add_to_inbox(worker, std::move(output));
     }
     output.sockets.assign(begin, end);
-    put(worker, Output(output));
+    add_to_inbox(worker, Output(output));
   }
 }
 
-void OutputRouter::put(std::size_t worker, Output&& output) {
+void OutputRouter::add_to_inbox(std::size_t worker, Output&& output) {
   if (worker >= inboxes_.size() || !inboxes_[worker].wake) return;
   Inbox& inbox = inboxes_[worker];
   inbox.outputs.push_back(std::move(output));

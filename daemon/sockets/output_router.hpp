@@ -27,6 +27,7 @@ class OutputRouter {
   void connect(std::size_t worker, std::function<void()> wake);
   void send(std::vector<Output>);           // output of this member's keys
   void receive(std::vector<SerialOutput>);  // output from another owner; duplicates are dropped
+  // Removes and returns the output that is waiting for this worker.
   [[nodiscard]] std::vector<Output> take(std::size_t worker);
 
   // Track the keys whose output to an entry member was lost, until that member has been told. Such a key
@@ -51,13 +52,14 @@ class OutputRouter {
     std::vector<Output> outputs;
     std::function<void()> wake;
   };
+  // The last output received from one owner, for detecting duplicates.
   struct Sender {
     std::uint64_t serial = 0;
     Instant heard_at{};
   };
 
-  void to_sockets(Output&&);
-  void put(std::size_t worker, Output&&);
+  void route_to_socket_workers(Output&&);
+  void add_to_inbox(std::size_t worker, Output&&);
 
   std::mutex mutex_;  // guards the rest
   std::vector<Inbox> inboxes_;

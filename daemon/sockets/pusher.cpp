@@ -8,7 +8,7 @@
 
 namespace ringside::sockets {
 
-Pusher::Entry::Entry(Pusher& pusher, ProcessId id, std::string member)
+Pusher::EntryMember::EntryMember(Pusher& pusher, ProcessId id, std::string member)
     : process(id),
       name(std::move(member)),
       queue(router_of(pusher.context_).self, pusher.serial_),
@@ -16,35 +16,37 @@ Pusher::Entry::Entry(Pusher& pusher, ProcessId id, std::string member)
       timer(pusher.context_.timers, [this, &pusher] { pusher.on_timer(*this); }) {}
 
 void Pusher::add(Output output) {
-  Entry& entry = entries_.try_emplace(output.process, *this, output.process, output.entry).first->second;
+  EntryMember& entry =
+      entry_members_.try_emplace(output.process, *this, output.process, output.entry).first->second;
   entry.queue.add(std::move(output), Clock::now());
-  added_.insert(entry.process);
+  members_to_flush_.insert(entry.process);
 }
 
 void Pusher::flush() {
-  for (const ProcessId process : std::exchange(added_, {})) {
-    Entry& entry = entries_.at(process);
+  for (const ProcessId process : std::exchange(members_to_flush_, {})) {
+    EntryMember& entry = entry_members_.at(process);
     release_keys(entry);
-    if (entry.call.is_idle() && entry.pause == Duration()) push(entry);
+    if (entry.call.is_idle() && entry.pause == Duration()) send_next_push(entry);
   }
 }
 
 bool Pusher::idle() const {
-  return std::ranges::none_of(entries_, [](const auto& each) { return each.second.queue.holds_keys(); });
+  return std::ranges::none_of(entry_members_,
+                              [](const auto& each) { return each.second.queue.holds_keys(); });
 }
 
-bool Pusher::is_alive_in_gossip(const Entry& entry) const {
+bool Pusher::is_alive_in_gossip(const EntryMember& entry) const {
   const api::MemberView* const member = api::find_member(*context_.view, entry.name);
   return member != nullptr && api::is_running_peer(*member);
 }
 
 // If another process now runs under the entry member's name, it responds with socket_is_gone. That counts as
 // confirmed, because no client is waiting for the output.
-void Pusher::push(Entry& entry) {
+void Pusher::send_next_push(EntryMember& entry) {
   entry.push = entry.queue.next_push();
   if (entry.push.empty()) return entry.timer.after(limits::push_idle_time);
   entry.timer.cancel();
-  if (api::find_member(*context_.view, entry.name) == nullptr) return pushed(entry, false);
+  if (api::find_member(*context_.view, entry.name) == nullptr) return on_push_result(entry, false);
   const std::string target = std::string(push_path) + "?process=" + std::to_string(entry.process);
   entry.call.send({.method = "POST",
                    .target = target,
@@ -52,11 +54,11 @@ void Pusher::push(Entry& entry) {
                    .timeout = limits::push_timeout,
                    .node = entry.name},
                   [this, &entry](const worker::OwnCall::Answer& answer) {
-                    pushed(entry, answer.status == 204 || answer.status == socket_is_gone);
+                    on_push_result(entry, answer.status == 204 || answer.status == socket_is_gone);
                   });
 }
 
-void Pusher::pushed(Entry& entry, bool is_confirmed) {
+void Pusher::on_push_result(EntryMember& entry, bool is_confirmed) {
   is_confirmed ? entry.queue.confirmed(Clock::now())
                : entry.queue.failed(Clock::now(), is_alive_in_gossip(entry));
   release_keys(entry);
@@ -64,11 +66,11 @@ void Pusher::pushed(Entry& entry, bool is_confirmed) {
   entry.pause = is_confirmed
                     ? Duration()
                     : std::clamp<Duration>(2 * entry.pause, limits::socket_pause, limits::socket_pause_max);
-  is_confirmed ? push(entry) : entry.timer.after(entry.pause);
+  is_confirmed ? send_next_push(entry) : entry.timer.after(entry.pause);
   on_progress_();
 }
 
-void Pusher::release_keys(Entry& entry) {
+void Pusher::release_keys(EntryMember& entry) {
   const OutputQueue::Ended ended = entry.queue.take_ended();
   context_.metrics.socket_outputs_lost.add(ended.lost);
   if (ended.lost > 0) router_of(context_).note_loss(entry.process, ended.keys);
@@ -78,12 +80,12 @@ void Pusher::release_keys(Entry& entry) {
 
 // Retries a push, or forgets an idle or lost entry member. If a member has been silent this long, its sockets
 // have already been closed.
-void Pusher::on_timer(Entry& entry) {
+void Pusher::on_timer(EntryMember& entry) {
   const bool is_lost = !entry.queue.holds_keys() && !is_alive_in_gossip(entry) &&
                        Clock::now() - entry.queue.moved_at() >= limits::push_idle_time;
-  if (entry.pause != Duration() && !is_lost) return push(entry);
+  if (entry.pause != Duration() && !is_lost) return send_next_push(entry);
   router_of(context_).forget_losses(entry.process);
-  entries_.erase(entries_.find(entry.process));
+  entry_members_.erase(entry_members_.find(entry.process));
 }
 
 }  // namespace ringside::sockets

@@ -23,8 +23,8 @@ class Pusher {
   [[nodiscard]] bool idle() const;
 
  private:
-  struct Entry {
-    Entry(Pusher&, ProcessId, std::string member);
+  struct EntryMember {
+    EntryMember(Pusher&, ProcessId, std::string member);
 
     const ProcessId process;
     const std::string name;
@@ -35,17 +35,17 @@ class Pusher {
     net::Timer timer;
   };
 
-  void push(Entry&);
-  void pushed(Entry&, bool is_confirmed);
-  void release_keys(Entry&);  // lets keys move again once their output has left the queue
-  void on_timer(Entry&);
-  [[nodiscard]] bool is_alive_in_gossip(const Entry&) const;
+  void send_next_push(EntryMember&);
+  void on_push_result(EntryMember&, bool is_confirmed);
+  void release_keys(EntryMember&);  // lets keys move again once their output has left the queue
+  void on_timer(EntryMember&);
+  [[nodiscard]] bool is_alive_in_gossip(const EntryMember&) const;
 
   worker::Context& context_;
   std::function<void()> on_progress_;
   std::uint64_t serial_ = 0;
-  std::map<ProcessId, Entry> entries_;
-  std::set<ProcessId> added_;
+  std::map<ProcessId, EntryMember> entry_members_;
+  std::set<ProcessId> members_to_flush_;
 };
 
 }  // namespace ringside::sockets

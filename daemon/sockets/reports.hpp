@@ -25,31 +25,32 @@ class SocketReports {
   // subject is pending, or if too many are pending. The next scan finds any socket or sender record that is
   // left behind.
   void add(std::string key, std::string subject, std::string details = {});
-  void drop_waiting();
+  void drop_waiting();  // drops the reports that haven't been sent yet
   [[nodiscard]] bool idle() const { return pending_.empty(); }
 
  private:
+  // Maps a report's key and subject to its details.
   using Pending = std::map<std::pair<std::string, std::string>, std::string>;
   // The reports for one owner.
-  struct Lane {
+  struct OwnerQueue {
     std::deque<Pending::iterator> waiting;
     std::size_t calls = 0;  // calls in flight; the lane is removed when the last one ends
   };
-  using Lanes = std::map<std::string, Lane>;  // by the address of the owner
+  using OwnerQueues = std::map<std::string, OwnerQueue>;  // by the address of the owner
 
   void enqueue(Pending::iterator);
-  void advance(Lanes::iterator);
-  void send(Lanes::iterator, Pending::iterator);
+  void send_waiting(OwnerQueues::iterator);
+  void send(OwnerQueues::iterator, Pending::iterator);
 
   worker::Context& context_;
   const Repeats repeats_;
   Pending pending_;
-  Lanes lanes_;
-  std::deque<Pending::iterator> failed_;
+  OwnerQueues owner_queues_;
+  std::deque<Pending::iterator> failed_reports_;
   std::list<worker::OwnCall> calls_;
-  net::Timer pause_{context_.timers, [this] {
-                      for (const auto report : std::exchange(failed_, {})) enqueue(report);
-                    }};
+  net::Timer retry_timer_{context_.timers, [this] {
+                            for (const auto report : std::exchange(failed_reports_, {})) enqueue(report);
+                          }};
 };
 
 // Tells owners that a socket's Close frame has arrived while its last messages are still on their way. The
@@ -73,20 +74,20 @@ class CloseAnnouncements {
 class SocketScanner {
  public:
   using Found = std::vector<std::pair<SocketId, std::string>>;  // ascending
-  using Then = std::function<void(std::optional<Found>)>;       // nullopt: the query failed
+  using OnDone = std::function<void(std::optional<Found>)>;     // nullopt: the query failed
 
   explicit SocketScanner(worker::Context& context)
-      : query_(context, [this](const api::Problem&) { end(std::nullopt); }) {}
+      : query_(context, [this](const api::Problem&) { report_result(std::nullopt); }) {}
 
-  void run(SocketId first, SocketId last, Then);  // cancels any scan in progress
+  void run(SocketId first, SocketId last, OnDone);  // cancels any scan in progress
 
  private:
-  void read(const SocketScan&);
-  void end(std::optional<Found> found) { std::exchange(then_, nullptr)(std::move(found)); }
+  void read_page_from(const SocketScan&);
+  void report_result(std::optional<Found> found) { std::exchange(on_done_, nullptr)(std::move(found)); }
 
   worker::StoreQuery query_;
   Found found_;
-  Then then_;
+  OnDone on_done_;
 };
 
 }  // namespace ringside::sockets

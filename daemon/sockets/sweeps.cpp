@@ -21,8 +21,8 @@ bool OrphanSweep::is_in_charge() const {
 
 // A member that is not in charge forgets how long others have been silent. If it was outvoted in a partition,
 // it has heard from nobody, so those times would be wrong when it returns.
-void OrphanSweep::on_members() {
-  has_changed_ = true;
+void OrphanSweep::on_membership_change() {
+  have_members_changed_ = true;
   if (!is_in_charge()) {
     reports_.drop_waiting();
     watch_ = {};
@@ -47,10 +47,10 @@ store::Answer<OrphanSweep::ProcessList> OrphanSweep::list_processes(store::Store
   return listed;
 }
 
-void OrphanSweep::begin() {
+void OrphanSweep::begin_sweep() {
   if (!is_in_charge()) return;
   is_running_ = true;
-  has_changed_ = false;
+  have_members_changed_ = false;
   query_.run({}, list_processes, [this](const ProcessList& listed) { find_dead_processes(listed); });
 }
 
@@ -59,8 +59,9 @@ void OrphanSweep::begin() {
 void OrphanSweep::find_dead_processes(const ProcessList& listed) {
   const api::View& view = *context_.view;
   if (!is_in_charge()) return end();
-  if (listed.processes.empty()) return end(has_changed_ ? limits::socket_sweep : limits::socket_idle_sweep);
-  const auto sign_of = [&](ProcessId process) -> ProcessWatch::LifeSigns {
+  if (listed.processes.empty())
+    return end(have_members_changed_ ? limits::socket_sweep : limits::socket_idle_sweep);
+  const auto life_signs_of = [&](ProcessId process) -> ProcessWatch::LifeSigns {
     const auto lease = std::ranges::find(listed.leases, std::to_string(process), &ownership::Presence::id);
     if (lease == listed.leases.end()) return {process};
     if (lease->cluster != view.cluster) return {process, lease->beat, true};  // never heard in our gossip
@@ -68,24 +69,24 @@ void OrphanSweep::find_dead_processes(const ProcessList& listed) {
     return {process, lease->beat, member != nullptr && api::is_running_peer(*member)};
   };
   const ProcessId self = router_of(context_).self;
-  ProcessWatch::Round round{.own_beat = sign_of(self).beat,
+  ProcessWatch::Round round{.own_beat = life_signs_of(self).beat,
                             .has_suspects = std::ranges::count(view.members, ringpop::Status::suspect,
                                                                &api::MemberView::status) > 0};
   for (const ProcessId process : listed.processes)
-    if (process != self) round.others.push_back(sign_of(process));
-  report(watch_.judge(Clock::now(), round));
+    if (process != self) round.others.push_back(life_signs_of(process));
+  report_dead_processes(watch_.find_dead(Clock::now(), round));
 }
 
-void OrphanSweep::report(std::vector<ProcessId> dead) {
+void OrphanSweep::report_dead_processes(std::vector<ProcessId> dead) {
   if (dead.empty()) return end();
   const SocketId record{dead.back()};
   dead.pop_back();
-  scan_.run(record, {record.process, UINT64_MAX},
-            [this, record, dead](const std::optional<SocketScanner::Found>& found) {
-              if (!found || !is_in_charge()) return end();
-              for (const auto& [id, key] : *found) reports_.add(key, "dead=" + to_string(record));
-              report(dead);
-            });
+  scanner_.run(record, {record.process, UINT64_MAX},
+               [this, record, dead](const std::optional<SocketScanner::Found>& found) {
+                 if (!found || !is_in_charge()) return end();
+                 for (const auto& [id, key] : *found) reports_.add(key, "dead=" + to_string(record));
+                 report_dead_processes(dead);
+               });
 }
 
 void OrphanSweep::end(Duration pause) {
@@ -95,32 +96,32 @@ void OrphanSweep::end(Duration pause) {
 
 // --- sender records
 
-void SenderRecordSweep::on_members() {
+void SenderRecordSweep::on_membership_change() {
   if (is_running_) return;
   if (gives_up_sockets(*context_.view)) return timer_.after({});
   if (!timer_.pending()) timer_.after(limits::socket_pause_max);
 }
 
-void SenderRecordSweep::begin() {
+void SenderRecordSweep::begin_sweep() {
   const OutputRouter& router = router_of(context_);
   if (gives_up_sockets(*context_.view) && !router.has_pushed) timer_.after(limits::socket_leave_check);
   if (!router.has_pushed || router.has_removed_sender_records) return;
   is_running_ = true;
-  scan_.run({router.self}, {router.self}, std::bind_front(&SenderRecordSweep::report, this));
+  scanner_.run({router.self}, {router.self}, std::bind_front(&SenderRecordSweep::report_moved_keys, this));
 }
 
 // The sender record of a key that is still in use is kept, because that key may still have output in transit.
-void SenderRecordSweep::report(const std::optional<SocketScanner::Found>& records) {
+void SenderRecordSweep::report_moved_keys(const std::optional<SocketScanner::Found>& records) {
   is_running_ = false;
   const bool leaves = gives_up_sockets(*context_.view), has_owners = !context_.view->ring->servers().empty();
   std::size_t left = 0;
-  bool awaits_turn = false;
+  bool awaits_key_in_use = false;
   for (const auto& [record, key] : records.value_or(SocketScanner::Found())) {
     if (!leaves && (!has_owners || worker::place_of(context_, key).member.address == context_.self_address))
       continue;
     ++left;
     if (context_.key_service->is_in_use(key))
-      awaits_turn = has_owners;
+      awaits_key_in_use = has_owners;
     else if (!router_of(context_).has_loss(key))
       reports_.add(key, "moved=" + to_string(record));
   }
@@ -128,9 +129,9 @@ void SenderRecordSweep::report(const std::optional<SocketScanner::Found>& record
   if (!leaves) return is_done ? void() : timer_.after(limits::socket_sweep);
 
   const Instant now = Clock::now();
-  if (left < fewest_ || awaits_turn) until_ = now + limits::socket_close_time;
-  fewest_ = std::min(fewest_, left);
-  router_of(context_).has_removed_sender_records = is_done || now >= until_;
+  if (left < fewest_records_ || awaits_key_in_use) give_up_at_ = now + limits::socket_close_time;
+  fewest_records_ = std::min(fewest_records_, left);
+  router_of(context_).has_removed_sender_records = is_done || now >= give_up_at_;
   timer_.after(limits::socket_leave_check);
 }
 

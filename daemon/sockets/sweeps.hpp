@@ -15,7 +15,7 @@ namespace ringside::sockets {
 class OrphanSweep {
  public:
   explicit OrphanSweep(worker::Context& context) : context_(context) {}
-  void on_members();  // call when the membership changes
+  void on_membership_change();  // call when the membership changes
 
  private:
   struct ProcessList {
@@ -25,18 +25,18 @@ class OrphanSweep {
 
   [[nodiscard]] static store::Answer<ProcessList> list_processes(store::Store&);
   [[nodiscard]] bool is_in_charge() const;  // whether this is the member that runs the sweep
-  void begin();
+  void begin_sweep();
   void find_dead_processes(const ProcessList&);
-  void report(std::vector<ProcessId> dead);
+  void report_dead_processes(std::vector<ProcessId> dead);
   void end(Duration pause = limits::socket_sweep);
 
   worker::Context& context_;
   ProcessWatch watch_;
-  bool is_running_ = false, has_changed_ = false;
+  bool is_running_ = false, have_members_changed_ = false;
   worker::StoreQuery query_{context_, [this](const api::Problem&) { end(); }};
-  SocketScanner scan_{context_};
+  SocketScanner scanner_{context_};
   SocketReports reports_{context_, SocketReports::Repeats::no};  // the process may turn out to be alive
-  net::Timer timer_{context_.timers, [this] { begin(); }};
+  net::Timer timer_{context_.timers, [this] { begin_sweep(); }};
 };
 
 // Removes this process's sender records from the socket registries of keys that have moved away. An owner
@@ -45,19 +45,19 @@ class OrphanSweep {
 class SenderRecordSweep {
  public:
   explicit SenderRecordSweep(worker::Context& context) : context_(context) {}
-  void on_members();
+  void on_membership_change();
 
  private:
-  void begin();
-  void report(const std::optional<SocketScanner::Found>&);
+  void begin_sweep();
+  void report_moved_keys(const std::optional<SocketScanner::Found>&);
 
   worker::Context& context_;
   bool is_running_ = false;
-  std::size_t fewest_ = SIZE_MAX;  // the fewest records that any scan has found during the drain
-  Instant until_ = never;          // when to give up and exit with records remaining
-  SocketScanner scan_{context_};
+  std::size_t fewest_records_ = SIZE_MAX;  // the fewest records that any scan has found during the drain
+  Instant give_up_at_ = never;             // when to give up and exit with records remaining
+  SocketScanner scanner_{context_};
   SocketReports reports_{context_, SocketReports::Repeats::no};
-  net::Timer timer_{context_.timers, [this] { begin(); }};
+  net::Timer timer_{context_.timers, [this] { begin_sweep(); }};
 };
 
 // Whether this member is about to exit and the other members know it.

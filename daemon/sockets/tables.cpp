@@ -34,7 +34,7 @@ const store::TableSchema socket_table({
 
 const std::string delete_socket = "DELETE FROM ringside_sockets WHERE key = $1 AND slice = $2 AND id = $3";
 
-KeyedSocket socket_of(const store::ResultRow& row) {
+KeyedSocket socket_from_row(const store::ResultRow& row) {
   Socket socket{.id = parse_socket_id(row.text(2)).value_or(SocketId()),
                 .entry = store::key_of(row.text(3)),
                 .target = std::string(row.text(4)),
@@ -49,7 +49,7 @@ KeyedSocket socket_of(const store::ResultRow& row) {
   return {store::key_of(row.text(0)), std::make_shared<const Socket>(std::move(socket))};
 }
 
-KeyedSocket socket_id_of(const store::ResultRow& row) {
+KeyedSocket socket_id_from_row(const store::ResultRow& row) {
   const SocketId id = parse_socket_id(row.text(1)).value_or(SocketId());
   return {store::key_of(row.text(0)), std::make_shared<const Socket>(Socket{id})};
 }
@@ -74,6 +74,7 @@ class SocketTables final : public store::PartTables {
                     .tables = {&socket_table},
                     .has_own_erasure = true}) {}
 
+  // The value of the summary column that the constructor declares, in the key's row of ringside_state.
   [[nodiscard]] std::int64_t summarise(const keys::Part& part) const override {
     return static_cast<std::int64_t>(static_cast<const SocketRegistry&>(part).sockets);
   }
@@ -83,20 +84,21 @@ class SocketTables final : public store::PartTables {
     static const std::string sql = "SELECT " + socket_table.column_names + " FROM ringside_sockets WHERE ";
     std::map<std::string, std::vector<SocketPtr>> found;
     auto done = db.select_of_keys(sql, wanted.keys, [&](const store::ResultRow& row) {
-      auto [key, socket] = socket_of(row);
+      auto [key, socket] = socket_from_row(row);
       found[std::move(key)].push_back(std::move(socket));
     });
     if (!done) return std::move(done).error();
 
     std::vector<keys::PartPtr> parts;
     for (const std::string_view key : wanted.keys) {
-      std::vector<SocketPtr>& its = found[std::string(key)];
-      std::ranges::sort(its, {}, &Socket::id);
-      parts.push_back(SocketRegistry::make(its));
+      std::vector<SocketPtr>& key_sockets = found[std::string(key)];
+      std::ranges::sort(key_sockets, {}, &Socket::id);
+      parts.push_back(SocketRegistry::make(key_sockets));
     }
     return parts;
   }
 
+  // Turns the difference between the key's old and new data into SQL rows.
   void write(const keys::Write& write, store::PartRows& rows) const override {
     const SocketRegistryPtr before = registry_of(write.had), after = registry_of(write.row.parts);
     for (const SocketPtr& had : only_in(before, after))
@@ -108,8 +110,8 @@ class SocketTables final : public store::PartTables {
 }  // namespace
 
 const store::PartTables& tables() {
-  static const SocketTables all;
-  return all;
+  static const SocketTables instance;
+  return instance;
 }
 
 store::Answer<store::Page<KeyedSocket>> list_sockets(store::Sql& db, const SocketScan& scan, int most) {
@@ -120,7 +122,7 @@ store::Answer<store::Page<KeyedSocket>> list_sockets(store::Sql& db, const Socke
     return db.select(sql, {to_string(scan.first), store::key_text(scan.after), to_string(scan.last), rows},
                      on_row);
   };
-  return store::read_page(most, read, scan.only_ids ? socket_id_of : socket_of,
+  return store::read_page(most, read, scan.only_ids ? socket_id_from_row : socket_from_row,
                           [](const store::ResultRow&) { return true; });
 }
 

@@ -11,20 +11,20 @@ namespace {
 // The form content type counts as text, because curl and urllib use it by default for any body.
 bool is_socket_text(std::string_view body, std::string_view type) {
   const std::string media = http::media_type(type);
-  const bool may_be = media.empty() || media.starts_with("text/") || media.ends_with("json") ||
-                      media.ends_with("xml") || media == "application/x-www-form-urlencoded";
-  return may_be && is_utf8(body);
+  const bool may_be_text = media.empty() || media.starts_with("text/") || media.ends_with("json") ||
+                           media.ends_with("xml") || media == "application/x-www-form-urlencoded";
+  return may_be_text && is_utf8(body);
 }
 
-Result<Payload, api::Problem> close_payload(const SocketCallArguments& order) {
-  const auto code = parse_integer(order.code.value_or("1000"));
+Result<Payload, api::Problem> close_payload(const SocketCallArguments& arguments) {
+  const auto code = parse_integer(arguments.code.value_or("1000"));
   if (!code || !websocket::may_be_sent(*code))
     return api::Problem{api::Code::bad_request,
                         "the close code must be 1000 to 1003, 1007 to 1014, or 3000 to 4999"};
-  const std::string_view reason = order.reason.value_or("");
+  const std::string_view reason = arguments.reason.value_or("");
   if (reason.size() > websocket::reason_bytes || !is_utf8(reason))
     return api::Problem{api::Code::bad_request, "the reason must be UTF-8 and at most 123 bytes"};
-  if (!order.body.empty())
+  if (!arguments.body.empty())
     return api::Problem{api::Code::bad_request, "closing a socket does not take a body; use reason instead"};
   return Payload{Payload::Kind::close, keys::Value::make(reason), static_cast<std::uint16_t>(*code)};
 }
@@ -43,21 +43,22 @@ api::Problem socket_output_too_large() {
           .remedy = "Send the data in several messages."};
 }
 
-Result<SocketChange, api::Problem> socket_change(const SocketCallArguments& order) {
-  if (order.id && order.except)
+Result<SocketChange, api::Problem> socket_change(const SocketCallArguments& arguments) {
+  if (arguments.id && arguments.except)
     return api::Problem{api::Code::bad_request,
                         "except only applies to a broadcast or to closing all sockets"};
-  if (!order.closes && (order.code || order.reason))
+  if (!arguments.closes && (arguments.code || arguments.reason))
     return api::Problem{api::Code::bad_request, "code and reason only apply when closing a socket"};
-  const auto named = order.id ? order.id : order.except;
+  const auto named = arguments.id ? arguments.id : arguments.except;
   const auto id = named ? parse_socket_id(*named) : SocketId();
   if (!id)
     return api::Problem{api::Code::bad_request,
-                        std::string(order.id ? "the socket id" : "except") + " must be 32 hex digits"};
-  if (order.body.size() > limits::socket_message_bytes) return socket_output_too_large();
-  const auto payload = order.closes ? close_payload(order) : payload_of(order.body, order.type);
+                        std::string(arguments.id ? "the socket id" : "except") + " must be 32 hex digits"};
+  if (arguments.body.size() > limits::socket_message_bytes) return socket_output_too_large();
+  const auto payload =
+      arguments.closes ? close_payload(arguments) : payload_of(arguments.body, arguments.type);
   if (!payload) return payload.error();
-  return order.id ? SocketChange(SendToSocket{*id, *payload}) : Broadcast{*id, *payload};
+  return arguments.id ? SocketChange(SendToSocket{*id, *payload}) : Broadcast{*id, *payload};
 }
 
 // Leaves the query out of each socket's path, because that is the only place where a browser can put a token.

@@ -2,7 +2,8 @@
 // effects, and the frames and events that clients receive (proto/spec/forwarding.md). Pure: no clock, I/O or
 // threads.
 //
-// A socket's entry member is the cluster member that has the client's connection.
+// A socket's entry member is the cluster member that has the client's connection. An effect is an action that
+// the app requests in its response.
 #pragma once
 
 #include "daemon/api/query.hpp"

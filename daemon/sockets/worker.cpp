@@ -16,7 +16,7 @@ namespace ringside::sockets {
 namespace {
 
 // `text` is the encoded `event`. The result points into it.
-worker::ConnectionEvent describe(const SocketEvent& event, std::string_view text) {
+worker::ConnectionEvent connection_event_of(const SocketEvent& event, std::string_view text) {
   using enum obs::RequestKind;
   constexpr std::array kinds{socket_open, socket_message, socket_close, socket_resume};
   take_until(text, ' ');
@@ -31,7 +31,7 @@ worker::ConnectionEvent describe(const SocketEvent& event, std::string_view text
 Node::Node(worker::NodeSetup& setup)
     : FeatureNode(type_tag<Node>),
       router(setup.key_service.process, setup.metrics.workers.size()),
-      registries(router.self, setup.earlier.get<messages::Node>().outboxes,
+      registries(router.self, setup.earlier_features.get<messages::Node>().outboxes,
                  [this](std::vector<Output> outputs) { router.send(std::move(outputs)); }) {}
 
 std::unique_ptr<worker::FeatureWorker> Node::make_worker(worker::WorkerSetup setup) {
@@ -40,7 +40,8 @@ std::unique_ptr<worker::FeatureWorker> Node::make_worker(worker::WorkerSetup set
 
 Worker::Worker(Node& shared, worker::WorkerSetup setup)
     : FeatureWorker(type_tag<Worker>), node(shared), context_(setup.context) {
-  if (context_.store != nullptr) held_.emplace(context_, node.router, setup.index, std::move(setup.on_idle));
+  if (context_.store != nullptr)
+    held_sockets_.emplace(context_, node.router, setup.index, std::move(setup.on_idle));
 }
 
 // --- requests
@@ -61,13 +62,14 @@ void Worker::begin_socket(worker::ClientRequest& request, const http::RequestHea
   const routes::Rule& rule = route.matched->rule;
   auto validation_error = validate_handshake(head, rule, client, !end);
   if (validation_error && validation_error->code == api::Code::wrong_origin &&
-      wrong_origins_.due(Clock::now()))
+      wrong_origin_throttle_.due(Clock::now()))
     obs::log(obs::Level::warn, "socket_origin_refused",
              {{"from", client.address},
               {"cause", validation_error->detail},
               {"remedy", validation_error->remedy}});
-  if (!held_) validation_error = worker::no_store();  // a reload cannot add a store
-  const auto added = validation_error ? *validation_error : held_->add(head, route, request.connection());
+  if (!held_sockets_) validation_error = worker::no_store();  // a reload cannot add a store
+  const auto added =
+      validation_error ? *validation_error : held_sockets_->add(head, route, request.connection());
   if (!added) {
     context_.metrics.sockets_refused.add();
     if (validation_error) return request.refuse(*validation_error);
@@ -93,7 +95,7 @@ void Worker::choose_stages(worker::FeatureStages& stages) {
   const std::string_view text = request.feature_field(event_field);
   if (text.empty()) return;
   const SocketEvent event = parse_socket_event(text);
-  request.event = describe(event, text);
+  request.event = connection_event_of(event, text);
   if (!stages.has_turn()) return;
 
   using enum worker::FeatureStages::Position;
@@ -104,7 +106,7 @@ void Worker::choose_stages(worker::FeatureStages& stages) {
 // This is not a warning, because apps also use these statuses to disconnect a client on purpose.
 void Worker::log_refused_message(int status) {
   const std::string_view hint = http::internal_request_hint(status);
-  if (hint.empty() || !refused_messages_.due(Clock::now())) return;
+  if (hint.empty() || !refused_message_throttle_.due(Clock::now())) return;
   obs::log(obs::Level::info, "socket_message_refused",
            {{"cause", "status " + std::to_string(status)}, {"remedy", hint}});
 }
@@ -112,18 +114,18 @@ void Worker::log_refused_message(int status) {
 // --- the worker
 
 void Worker::start() {
-  if (held_) held_->on_view(true);
+  if (held_sockets_) held_sockets_->on_view(true);
 }
 
 void Worker::on_view(const worker::ViewChange& change) {
   const api::View& view = *context_.view;
-  if (held_)
-    held_->on_view(change.keys_may_move || view.drain != change.before.drain ||
-                   view.members != change.before.members);
+  if (held_sockets_)
+    held_sockets_->on_view(change.keys_may_move || view.drain != change.before.drain ||
+                           view.members != change.before.members);
 }
 
 void Worker::cut(worker::Cut what) {
-  if (held_) held_->cut(what);
+  if (held_sockets_) held_sockets_->cut(what);
 }
 
 }  // namespace ringside::sockets

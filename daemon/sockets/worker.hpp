@@ -17,6 +17,7 @@ class Node final : public worker::FeatureNode {
 
   [[nodiscard]] keys::PartType& part_type() override { return registries; }
   [[nodiscard]] std::unique_ptr<worker::FeatureWorker> make_worker(worker::WorkerSetup) override;
+  // Whether a leaving member still has sockets to close, or records of its output to remove.
   [[nodiscard]] bool delays_exit() const override { return router.delays_exit(); }
 
   OutputRouter router;
@@ -33,20 +34,23 @@ class Worker final : public worker::FeatureWorker {
   Node& node;
 
  private:
+  // Takes over a client's request if it is a handshake on a socket route. Returns true if it did.
   [[nodiscard]] bool intercept(worker::ClientRequest&, const http::RequestHead&, const worker::Route&,
                                const worker::Client&, bool end) override;
+  // Adds the stages (steps in the handling of a request) that a request needs if it carries a socket event.
   void choose_stages(worker::FeatureStages&) override;
   void start() override;
+  // Called when the view (this member's picture of the cluster) has changed.
   void on_view(const worker::ViewChange&) override;
   void cut(worker::Cut) override;  // aborts the selected kind of requests in flight
-  [[nodiscard]] bool is_idle() const override { return !held_ || held_->idle(); }
+  [[nodiscard]] bool is_idle() const override { return !held_sockets_ || held_sockets_->idle(); }
 
   void begin_socket(worker::ClientRequest&, const http::RequestHead&, worker::Route, const worker::Client&,
                     bool end);
 
   worker::Context& context_;
-  std::optional<HeldSockets> held_;  // only if a store is configured
-  obs::LogThrottle wrong_origins_, refused_messages_;
+  std::optional<HeldSockets> held_sockets_;  // only if a store is configured
+  obs::LogThrottle wrong_origin_throttle_, refused_message_throttle_;
 };
 
 [[nodiscard]] inline OutputRouter& router_of(const worker::Context& context) {

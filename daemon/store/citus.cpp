@@ -13,28 +13,31 @@ namespace {
 // More shards let Citus rebalance more evenly, but the worker runs one statement for each shard that a batch
 // touches.
 constexpr std::int64_t shards_per_worker = 3;
-constexpr auto distribution_time = std::chrono::hours(1);  // timeout; one statement copies all rows
+constexpr auto distribution_timeout = std::chrono::hours(1);  // timeout; one statement copies all rows
 
-PgSettings at(PgSettings settings, const std::string& host, const std::string& port) {
+// Returns the settings with another server's address.
+PgSettings with_address(PgSettings settings, const std::string& host, const std::string& port) {
   settings.erase("hostaddr");
   settings["host"] = host;
   settings["port"] = port;
   return settings;
 }
 
-std::string mark_of(const std::string& store_id, keys::Generation generation) {
+// The name of the constraint on ringside_state that tells Citus workers the store's id and generation.
+std::string marker_name(const std::string& store_id, keys::Generation generation) {
   return "ringside_" + store_id + (generation == 0 ? "" : "_" + std::to_string(generation));
 }
 
-std::string add_mark(const std::string& mark) {
-  return "ALTER TABLE ringside_state ADD CONSTRAINT " + mark + " CHECK (slice >= 0)";
+std::string add_marker_sql(const std::string& marker) {
+  return "ALTER TABLE ringside_state ADD CONSTRAINT " + marker + " CHECK (slice >= 0)";
 }
 
-std::string set_lock_wait(const std::string& time) {
+std::string set_lock_timeout_sql(const std::string& time) {
   return "SET LOCAL lock_timeout = '" + time + "'";
 }
 
-bool read_slices(PgConnection& connection, CitusShards& shards) {
+// Fills in CitusShards::shard_of. Returns false on error.
+bool read_shard_of_each_slice(PgConnection& connection, CitusShards& shards) {
   const PgRows rows = connection.ask(
       R"(SELECT get_shard_id_for_distribution_column('ringside_state', slice)
          FROM generate_series(0, $1 - 1) AS slice ORDER BY slice)",
@@ -66,16 +69,18 @@ bool add_slice_to_key(PgConnection& connection, const std::string& table, const 
                              "_pkey, ADD PRIMARY KEY (" + column + ", slice)"));
 }
 
-bool distribute_tables(PgConnection& connection, const Schema& schema, const std::string& mark,
+// Returns false on error. Must be called inside a transaction.
+bool distribute_tables(PgConnection& connection, const Schema& schema, const std::string& marker,
                        std::int64_t format, std::int64_t workers) {
-  connection.send(set_lock_wait(conversion_lock_wait));
+  connection.send(set_lock_timeout_sql(schema_change_lock_wait));
   connection.send("LOCK TABLE ringside_state, ringside_answers");
-  if (!connection.ask(set_lock_wait(longest_lock_wait))) return false;
+  if (!connection.ask(set_lock_timeout_sql(longest_lock_wait))) return false;
   if (format == plain_format && !(add_slice_to_key(connection, "ringside_state", "key") &&
                                   add_slice_to_key(connection, "ringside_answers", "key, id, expires") &&
-                                  connection.ask(add_mark(mark))))
+                                  connection.ask(add_marker_sql(marker))))
     return false;
-  std::string how = "colocate_with => 'none', shard_count => " + std::to_string(shards_per_worker * workers);
+  std::string distribution_options =
+      "colocate_with => 'none', shard_count => " + std::to_string(shards_per_worker * workers);
   for (const TableSchema* each : schema.tables) {
     const std::string table(each->name);
     // An operator may have undistributed only ringside_state.
@@ -85,10 +90,11 @@ bool distribute_tables(PgConnection& connection, const Schema& schema, const std
       return false;
     // Citus leaves a copy of the rows on the coordinator. Truncate it, because erasing a key would never
     // reach that copy.
-    if (!connection.ask("SELECT create_distributed_table('" + table + "', 'slice', " + how + ")") ||
+    if (!connection.ask("SELECT create_distributed_table('" + table + "', 'slice', " + distribution_options +
+                        ")") ||
         !connection.ask("SELECT truncate_local_data_after_distributing_table('" + table + "')"))
       return false;
-    how = "colocate_with => 'ringside_state'";
+    distribution_options = "colocate_with => 'ringside_state'";
   }
   return bool(connection.ask("UPDATE ringside_store SET format = $1", PgParameters::of(distributed_format)));
 }
@@ -97,7 +103,8 @@ bool distribute_tables(PgConnection& connection, const Schema& schema, const std
 
 CitusWorker::CitusWorker(const PgEndpoint& coordinator, const std::string& host, const std::string& port)
     : address(host + ":" + port),
-      direct(std::make_shared<PgEndpoint>(at(coordinator.settings(), host, port), coordinator.password())),
+      direct(std::make_shared<PgEndpoint>(with_address(coordinator.settings(), host, port),
+                                          coordinator.password())),
       detour(std::make_shared<PgEndpoint>(coordinator.settings(), coordinator.password())) {}
 
 Answer<CitusShardsPtr> read_shards(PgConnection& connection, const CitusShardsPtr& known) {
@@ -119,7 +126,7 @@ Answer<CitusShardsPtr> read_shards(PgConnection& connection, const CitusShardsPt
   }
   if (known && known->ids == shards->ids)
     shards->shard_of = known->shard_of;
-  else if (!read_slices(connection, *shards))
+  else if (!read_shard_of_each_slice(connection, *shards))
     return connection.failure();
 
   std::vector<keys::ServerId> servers;  // of each shard
@@ -164,25 +171,25 @@ Answer<bool> distribute(PgConnection& connection, const Schema& schema, const st
   if (*before || *workers == 0) return false;
 
   connection.send("BEGIN");
-  connection.send(set_lock_wait(longest_lock_wait));
+  connection.send(set_lock_timeout_sql(longest_lock_wait));
   connection.send("SET LOCAL idle_in_transaction_session_timeout = '10s'");
   const PgRows format =
       connection.ask("SELECT format, generation FROM ringside_store FOR UPDATE");  // one member at a time
-  const auto meanwhile = format ? is_distributed(connection) : connection.failure();
-  const auto usual = connection.set_timeout(distribution_time);
-  const bool is_done = meanwhile &&
-                       (format.size() == 0 || *meanwhile ||
-                        distribute_tables(connection, schema, mark_of(store_id, format.number(0, 1)),
+  const auto distributed_meanwhile = format ? is_distributed(connection) : connection.failure();
+  const auto usual_timeout = connection.set_timeout(distribution_timeout);
+  const bool is_done = distributed_meanwhile &&
+                       (format.size() == 0 || *distributed_meanwhile ||
+                        distribute_tables(connection, schema, marker_name(store_id, format.number(0, 1)),
                                           format.number(0, 0), *workers)) &&
                        connection.ask("COMMIT");
-  connection.set_timeout(usual);
+  connection.set_timeout(usual_timeout);
   if (is_done) return true;
   Failure failure = connection.failure();
   failure.text = "the tables cannot be distributed among the workers of Citus: " + failure.text;
   return failure;
 }
 
-Answer<void> reach_through_coordinator(PgConnection& connection, const CitusShards& shards,
+Answer<void> probe_through_coordinator(PgConnection& connection, const CitusShards& shards,
                                        keys::ServerId worker) {
   const std::int64_t slice = std::ranges::find(shards.map, worker) - shards.map.begin();
   if (!connection.ask("SELECT 1 FROM ringside_state WHERE slice = $1 AND key = ''", PgParameters::of(slice)))
@@ -191,7 +198,7 @@ Answer<void> reach_through_coordinator(PgConnection& connection, const CitusShar
 }
 
 Answer<keys::Generation> read_marker_constraint(PgConnection& connection, const std::string& store_id) {
-  const std::string first = mark_of(store_id, 0);
+  const std::string first = marker_name(store_id, 0);
   const PgRows rows = connection.ask(
       R"(SELECT CAST('0' || substr(conname, length($1) + 2) AS bigint) FROM pg_constraint
          WHERE conrelid = to_regclass('ringside_state') AND starts_with(conname, $1))",
@@ -208,7 +215,7 @@ void send_marker_check(PgConnection& connection, const std::string& store_id, ke
   connection.send_prepared(
       "SELECT 1 / count(*) FROM pg_constraint WHERE conrelid = to_regclass('ringside_state') AND conname = "
       "$1",
-      PgParameters::of(mark_of(store_id, generation)));
+      PgParameters::of(marker_name(store_id, generation)));
 }
 
 bool is_marker_mismatch(const PgConnection& connection) {
@@ -220,8 +227,8 @@ Answer<void> change_marker_constraint(PgConnection& coordinator, const std::stri
   const auto former = read_marker_constraint(coordinator, store_id);
   if (!former) return former.error();
   // Citus cannot rename a constraint, so drop it and add a new one. NOT VALID avoids a scan of all rows.
-  if (!coordinator.ask("ALTER TABLE ringside_state DROP CONSTRAINT " + mark_of(store_id, *former)) ||
-      !coordinator.ask(add_mark(mark_of(store_id, generation)) + " NOT VALID"))
+  if (!coordinator.ask("ALTER TABLE ringside_state DROP CONSTRAINT " + marker_name(store_id, *former)) ||
+      !coordinator.ask(add_marker_sql(marker_name(store_id, generation)) + " NOT VALID"))
     return coordinator.failure();
   return {};
 }

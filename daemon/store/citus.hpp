@@ -1,4 +1,5 @@
-// Distributes the tables among the workers of Citus, and reads where Citus has placed them. Private to store/.
+// Distributes the tables among the workers of Citus, and reads where Citus has placed them. Private to
+// store/.
 //
 // A slice is a fixed range of key hashes, and a Citus shard holds the rows of several slices. A store's
 // generation changes whenever it is copied or restored, so that writes based on older rows are refused.
@@ -42,7 +43,7 @@ using CitusShardsPtr = std::shared_ptr<const CitusShards>;
 // distributed_format without being distributed.
 [[nodiscard]] Answer<bool> distribute(PgConnection&, const Schema&, const std::string& store_id);
 // Fails unless the coordinator can read from this worker. The worker must hold at least one slice.
-[[nodiscard]] Answer<void> reach_through_coordinator(PgConnection&, const CitusShards&, keys::ServerId);
+[[nodiscard]] Answer<void> probe_through_coordinator(PgConnection&, const CitusShards&, keys::ServerId);
 
 // --- the marker constraint
 //

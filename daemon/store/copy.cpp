@@ -27,7 +27,7 @@ class RowBatch final : public CopiedRow {
     for (const Column& each : columns_) selected.emplace_back(each.name);
     if (is_state) selected[state_column::value] = from.value;
     query_ = "SELECT " + joined(selected, ", ") + " FROM " + std::string(table.name);
-    into_ = std::string(table.name) + " (" + table.column_names + ")";
+    insert_target_ = std::string(table.name) + " (" + table.column_names + ")";
   }
 
   [[nodiscard]] const std::string& query() const { return query_; }
@@ -39,9 +39,9 @@ class RowBatch final : public CopiedRow {
       if (type == Column::Type::number)
         cells_.emplace_back(row.number(at));
       else if (type != Column::Type::bytes)
-        cells_.emplace_back(keep(row.text(at)));
+        cells_.emplace_back(keep_copy(row.text(at)));
       else
-        cells_.emplace_back(row.is_null(at) ? Bytes{} : Bytes{keep(row.text(at))});
+        cells_.emplace_back(row.is_null(at) ? Bytes{} : Bytes{keep_copy(row.text(at))});
     }
   }
 
@@ -49,17 +49,17 @@ class RowBatch final : public CopiedRow {
   std::int64_t number(std::string_view name) override { return std::get<std::int64_t>(cell(name)); }
   std::string_view text(std::string_view name) override { return std::get<std::string_view>(cell(name)); }
   std::string_view& bytes(std::string_view name) override { return std::get<Bytes>(cell(name)).view; }
-  void drop() { cells_.resize(cells_.size() - columns_.size()); }
+  void drop_last_row() { cells_.resize(cells_.size() - columns_.size()); }
 
   [[nodiscard]] bool is_full() const {
     return bytes_ >= copied_bytes_at_once || cells_.size() >= copied_rows_at_once * columns_.size();
   }
-  Answer<void> flush(Tables& to, Copied& sum) {
-    auto done = cells_.empty() ? Answer<void>() : to.insert(into_, cells_, columns_.size());
-    sum.rows += cells_.size() / columns_.size();
-    sum.bytes += std::exchange(bytes_, 0);
+  Answer<void> flush(Tables& to, Copied& totals) {
+    auto done = cells_.empty() ? Answer<void>() : to.insert(insert_target_, cells_, columns_.size());
+    totals.rows += cells_.size() / columns_.size();
+    totals.bytes += std::exchange(bytes_, 0);
     cells_.clear();
-    kept_.clear();
+    owned_texts_.clear();
     return done;
   }
 
@@ -67,15 +67,15 @@ class RowBatch final : public CopiedRow {
   Parameter& cell(std::string_view name) {
     return *(cells_.end() - (columns_.end() - std::ranges::find(columns_, name, &Column::name)));
   }
-  std::string_view keep(std::string_view text) {
+  std::string_view keep_copy(std::string_view text) {
     bytes_ += text.size();
-    return kept_.emplace_back(text);
+    return owned_texts_.emplace_back(text);
   }
 
   const std::vector<Column>& columns_;
-  std::string query_, into_;
+  std::string query_, insert_target_;
   std::vector<Parameter> cells_;
-  std::deque<std::string> kept_;
+  std::deque<std::string> owned_texts_;
   std::size_t bytes_ = 0;
 };
 
@@ -105,7 +105,7 @@ Answer<std::unique_ptr<Tables>> open_tables(const Options& options, Tables::Use 
   const auto path = path_of(options);
   auto tables = path ? file_tables(*path, *options.schema, use) : postgres_tables(options, use);
   if (tables && use != Tables::Use::replace && !(*tables)->has.identity)
-    return without_tables((*tables)->where);
+    return no_tables_failure((*tables)->where);
   if (!tables || !(*tables)->has.identity) return tables;
   for (const PartTables* each : options.schema->parts) {
     const std::string_view column = each->store_column;
@@ -133,12 +133,12 @@ Answer<void> write_identity(Tables& to, const Identity& identity) {
 
 // Validates the target and creates its missing tables. A target without keys has no earlier contents to fall
 // back on if the copy fails, so it is marked as unfinished.
-Answer<void> prepare_target(const Tables& from, Tables& to, Identity own, bool replaces) {
+Answer<void> prepare_target(const Tables& from, Tables& to, Identity target_identity, bool replaces) {
   const std::string& app = from.has.identity->app;
-  if (!app.empty() && !own.app.empty() && app != own.app)
+  if (!app.empty() && !target_identity.app.empty() && app != target_identity.app)
     return Failure{from.where + " has the state of the app " + quote(app) + ", and " + to.where +
-                   " belongs to the app " + quote(own.app) + "; nothing was copied. Use a store of " +
-                   quote(app) + ", or a new one"};
+                   " belongs to the app " + quote(target_identity.app) +
+                   "; nothing was copied. Use a store of " + quote(app) + ", or a new one"};
   if (auto done = run_each(to, to.missing); !done) return done;
   bool has_keys = false;
   auto done = to.run("SELECT 1 FROM " + keys_of_apps + " LIMIT 1", [&](const ResultRow&) {
@@ -147,36 +147,36 @@ Answer<void> prepare_target(const Tables& from, Tables& to, Identity own, bool r
   });
   if (done && has_keys && !replaces)
     return Failure{to.where + " already has state, so nothing was copied; use --replace to overwrite it"};
-  if (done && has_keys && app != own.app)
+  if (done && has_keys && app != target_identity.app)
     return Failure{(app.empty() ? to.where : from.where) + " has the state of the app " +
-                   quote(app + own.app) + ", and " + (app.empty() ? from.where : to.where) +
+                   quote(app + target_identity.app) + ", and " + (app.empty() ? from.where : to.where) +
                    " that of an app without app.id; nothing was copied. "
                    "If they are the same app, copy into a new store and set state.store to it"};
-  own.generation = unfinished;
-  if (done && !has_keys) done = write_identity(to, own);
+  target_identity.generation = unfinished;
+  if (done && !has_keys) done = write_identity(to, target_identity);
   return done ? to.commit_and_continue() : done;
 }
 
 Answer<Copied> copy_rows(const Schema& schema, Tables& from, Tables& to,
                          const std::function<void(const Copied&)>& on_progress) {
-  Copied sum;
+  Copied totals;
   Answer<void> done;
-  const auto copy_table = [&](const TableSchema& table, const PartTables::CopyFilter& keeps) {
+  const auto copy_table = [&](const TableSchema& table, const PartTables::CopyFilter& should_copy) {
     const bool is_state = &table == &schema.state;
     RowBatch batch(table, from, is_state);
     if (done)
       done = from.run(batch.query(), [&](const ResultRow& row) {
         batch.add(row);
-        if (!keeps(table, batch))
-          batch.drop();
+        if (!should_copy(table, batch))
+          batch.drop_last_row();
         else if (is_state)
-          ++sum.keys;
+          ++totals.keys;
         if (!batch.is_full()) return Answer<void>();
-        auto flushed = batch.flush(to, sum);
-        if (flushed) on_progress(sum);
+        auto flushed = batch.flush(to, totals);
+        if (flushed) on_progress(totals);
         return flushed;
       });
-    if (done) done = batch.flush(to, sum);
+    if (done) done = batch.flush(to, totals);
   };
 
   for (const TableSchema* table : {&schema.state, &schema.answers})
@@ -184,12 +184,12 @@ Answer<Copied> copy_rows(const Schema& schema, Tables& from, Tables& to,
       return is_live(schema, of, row, millis(from.now));
     });
   for (const PartTables* feature : schema.parts) {
-    const PartTables::CopyFilter keeps = feature->copy_filter(from.now);
-    for (const TableSchema* table : feature->tables) copy_table(*table, keeps);
+    const PartTables::CopyFilter should_copy = feature->copy_filter(from.now);
+    for (const TableSchema* table : feature->tables) copy_table(*table, should_copy);
   }
   if (done) done = from.commit();
   if (!done) return std::move(done).error();
-  return sum;
+  return totals;
 }
 
 // Gives the store a generation later than that of `identity`, and commits.

@@ -24,7 +24,7 @@
 namespace ringside::store {
 
 // Error texts for a write that the database has skipped or rejected.
-inline constexpr std::string_view not_erased = "the database has skipped the erasure of a response";
+inline constexpr std::string_view erasure_skipped_text = "the database has skipped the erasure of a response";
 inline constexpr std::string_view rejection_remedy =
     "check the key and its value against the constraints, triggers and indexes of ringside_state and "
     "ringside_answers";
@@ -45,11 +45,11 @@ void add_response_id(keys::ResponseList&, const ResultRow&, int first, std::size
 void add_alarm(keys::AlarmPage&, const ResultRow&, int most);
 
 // Identifies a row for a sweep. The strings are in their stored, encoded form.
-struct RowName {
+struct RowIdentifier {
   std::string key;
-  std::string id{}, place{};  // only in ringside_answers; `place` is its SqlStore::row_place()
+  std::string id{}, place{};  // only in ringside_answers; `place` is its SqlStore::row_location_sql()
 };
-using RowNames = std::vector<RowName>;
+using RowIdentifiers = std::vector<RowIdentifier>;
 
 // The base class of both engines. It implements the operations that they have in common.
 class SqlStore : public Store {
@@ -73,7 +73,7 @@ class SqlStore : public Store {
  protected:
   explicit SqlStore(const Schema& schema) : schema_(schema) {}
   // Loads the parts that these rows have.
-  Answer<std::vector<keys::Row>> add_parts(std::span<const std::string_view> keys, std::vector<FoundRow>);
+  Answer<std::vector<keys::Row>> load_parts(std::span<const std::string_view> keys, std::vector<FoundRow>);
 
   const Schema& schema_;
 
@@ -85,31 +85,35 @@ class SqlStore : public Store {
   // Reads the current rows of keys whose writes weren't stored. For each key, returns Written::now (in the
   // store's current generation, which changes with each restore) and Written::was_missing, which only matters
   // if the result of an earlier write was lost.
-  virtual Answer<std::vector<keys::Written>> read_unwritten(std::span<const std::string_view> keys);
+  virtual Answer<std::vector<keys::Written>> read_unwritten_rows(std::span<const std::string_view> keys);
   Answer<std::vector<keys::Written>> write_bisecting(std::span<const keys::Write>, WallTime now);
 
   // Returns the SQL for an expression on the column `value` of ringside_state.
-  [[nodiscard]] virtual std::string of_value(const std::string& expression) const { return expression; }
+  [[nodiscard]] virtual std::string value_sql(const std::string& expression) const { return expression; }
   // Returns a FROM clause for the stored responses that can be ordered by `entry.key`. A row with a null
   // `answer` means no response.
-  [[nodiscard]] virtual std::string answers_in_order() const { return "ringside_answers AS entry"; }
+  [[nodiscard]] virtual std::string answers_by_key_sql() const { return "ringside_answers AS entry"; }
   // Returns the suffix that makes a SELECT skip rows locked by another session.
-  [[nodiscard]] virtual std::string skip_locked() const { return {}; }
+  [[nodiscard]] virtual std::string skip_locked_sql() const { return {}; }
   virtual Answer<void> before_write() = 0;  // called once by write(), even if it splits a batch
-  // Writes rows of one generation in one transaction. If a row makes it fail (Failure::obstacle is set), no row is stored.
-  virtual Answer<std::vector<keys::Written>> write_together(std::span<const keys::Write>, WallTime now) = 0;
+  // Writes rows of one generation in one transaction. If a row makes it fail (Failure::obstacle is set), no
+  // row is stored.
+  virtual Answer<std::vector<keys::Written>> write_in_one_transaction(std::span<const keys::Write>,
+                                                                      WallTime now) = 0;
   // Like select(), but writes a row of ringside_members. `sql` must end with a RETURNING clause.
-  virtual Answer<void> modify_row(const std::string& sql, std::initializer_list<Parameter>, const OnRow&) = 0;
+  virtual Answer<void> modify_member_row(const std::string& sql, std::initializer_list<Parameter>,
+                                         const OnRow&) = 0;
 
   friend class Sweep;
   // Returns an SQL expression for a row's physical location, which finds the row without an index. Another
   // row may reuse the location later.
-  [[nodiscard]] virtual std::string row_place() = 0;
+  [[nodiscard]] virtual std::string row_location_sql() = 0;
   // Reads a page for a sweep, skipping locked rows. $2 is `from`, and $3 is `before`.
   virtual Answer<void> select_page(const Shard&, const ShardSql&, WallTime from, WallTime before,
                                    const OnRow&) = 0;
   // Updates or deletes the named rows, whose condition is appended to `rest`. $2 is `before`.
-  virtual Answer<void> modify_each(const Shard&, const ShardSql&, WallTime before, const RowNames&) = 0;
+  virtual Answer<void> modify_named_rows(const Shard&, const ShardSql&, WallTime before,
+                                         const RowIdentifiers&) = 0;
 };
 
 // Returns the path in Options::where, or nullopt if the store isn't a file.
@@ -125,6 +129,6 @@ std::vector<Finding> check_postgres(const Options&);
 std::string new_id();
 
 // Returns the write result for the row that caused this failure.
-keys::Written not_written(const Failure&);
+keys::Written unwritten_result(const Failure&);
 
 }  // namespace ringside::store

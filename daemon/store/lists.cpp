@@ -23,7 +23,7 @@ struct KeyRange {
   std::string from, until;
 };
 
-ListedKey listed_of(const ResultRow& row) {
+ListedKey listed_key_of(const ResultRow& row) {
   const bool has_value = !row.is_null(1);
   return {.key = key_of(row.text(0)),
           .version = {row.number(has_value && row.number(2) == 0 ? 3 : 2)},  // else the row's version
@@ -38,14 +38,14 @@ ListedKey listed_of(const ResultRow& row) {
 
 Answer<Page<ListedKey>> SqlStore::list(std::string_view prefix, std::string_view after, int most,
                                        WallTime now) {
-  const std::string sql = "SELECT key, " + of_value("CAST(length(value) AS bigint)") +
+  const std::string sql = "SELECT key, " + value_sql("CAST(length(value) AS bigint)") +
                           ", value_version, version, type, expires, alarm, changed" +
                           schema_.summary_columns + " FROM ringside_state" + KeyRange::sql("key");
   const KeyRange range(prefix, after);
   const auto read = [&](int rows, const OnRow& on_row) {
     return select(sql, {range.from, range.until, rows}, on_row);
   };
-  return read_page(most, read, listed_of, [&](const ResultRow& row) {
+  return read_page(most, read, listed_key_of, [&](const ResultRow& row) {
     const bool has_value = !row.is_null(1) && (row.number(5) == 0 || row.time(5) > now);
     bool has_parts = false;
     for (int i = 0; i < std::ssize(schema_.parts); ++i) has_parts = has_parts || row.number(8 + i) > 0;
@@ -67,15 +67,15 @@ Answer<Page<ListedKey>> SqlStore::list_values(std::string_view prefix, std::stri
 
   // Read the other columns again too, so that each value is consistent with its version.
   const std::string sql =
-      "SELECT key, " + of_value("CAST(length(value) AS bigint)") +
-      ", value_version, version, type, expires, alarm, changed, " + of_value("value") +
+      "SELECT key, " + value_sql("CAST(length(value) AS bigint)") +
+      ", value_version, version, type, expires, alarm, changed, " + value_sql("value") +
       " FROM ringside_state WHERE key >= $1 AND key <= $2 AND (expires = 0 OR expires > $3) ORDER BY key";
   auto next = items.begin();
   auto done = select(sql, {key_text(items.front().key), key_text(items.back().key), millis(now)},
                      [&](const ResultRow& row) {
                        while (next != items.end() && key_text(next->key) < row.text(0)) ++next;
                        if (next == items.end() || key_text(next->key) != row.text(0)) return;
-                       *next = listed_of(row);
+                       *next = listed_key_of(row);
                        if (!row.is_null(1)) next->value = keys::Value::make(row.text(8));
                      });
   if (!done) return std::move(done).error();
@@ -84,7 +84,7 @@ Answer<Page<ListedKey>> SqlStore::list_values(std::string_view prefix, std::stri
 
 Answer<Page<std::string>> SqlStore::list_keys_with_responses(std::string_view prefix, std::string_view after,
                                                              int most) {
-  const std::string sql = "SELECT entry.key, CAST(length(answer) AS bigint) FROM " + answers_in_order() +
+  const std::string sql = "SELECT entry.key, CAST(length(answer) AS bigint) FROM " + answers_by_key_sql() +
                           KeyRange::sql("entry.key");
   const KeyRange range(prefix, after);
   std::vector<std::pair<std::string, bool>> found;  // each key, and whether it has an unerased response
@@ -101,16 +101,16 @@ Answer<Page<std::string>> SqlStore::list_keys_with_responses(std::string_view pr
   }
   // The last key may have more rows than we read. Leave it for the next page, unless it filled this whole
   // page.
-  const bool is_cut = count == limits::state_list_rows;
-  if (is_cut && found.size() == 1) found.back().second = true;
-  if (is_cut && !found.back().second) found.pop_back();
+  const bool hit_row_limit = count == limits::state_list_rows;
+  if (hit_row_limit && found.size() == 1) found.back().second = true;
+  if (hit_row_limit && !found.back().second) found.pop_back();
 
   Page<std::string> page;
-  for (const auto& [key, is_answered] : found)
-    if (is_answered && std::ssize(page.items) < most) page.items.push_back(key_of(key));
+  for (const auto& [key, has_response] : found)
+    if (has_response && std::ssize(page.items) < most) page.items.push_back(key_of(key));
   if (std::ssize(page.items) == most)
     page.last = page.items.back();
-  else if (is_cut)
+  else if (hit_row_limit)
     page.last = key_of(found.back().first);
   return page;
 }

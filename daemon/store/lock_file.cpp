@@ -30,10 +30,10 @@ class Interrupter {
     event.sigev_notify = SIGEV_THREAD_ID;
     event.sigev_signo = SIGURG;
     event._sigev_un._tid = ::gettid();  // this is sigev_notify_thread_id, a name that older glibc lacks
-    exists_ = ::timer_create(CLOCK_MONOTONIC, &event, &timer_) == 0;
+    has_timer_ = ::timer_create(CLOCK_MONOTONIC, &event, &timer_) == 0;
   }
   ~Interrupter() {
-    if (exists_) ::timer_delete(timer_);
+    if (has_timer_) ::timer_delete(timer_);
   }
   Interrupter(const Interrupter&) = delete;
   Interrupter& operator=(const Interrupter&) = delete;
@@ -42,12 +42,12 @@ class Interrupter {
   void set_period(std::chrono::nanoseconds period) const {
     const timespec time{.tv_sec = 0, .tv_nsec = static_cast<long>(period.count())};
     const itimerspec times{.it_interval = time, .it_value = time};
-    if (exists_) ::timer_settime(timer_, 0, &times, nullptr);
+    if (has_timer_) ::timer_settime(timer_, 0, &times, nullptr);
   }
 
  private:
   timer_t timer_{};
-  bool exists_ = false;  // false: timer_create() failed (RLIMIT_SIGPENDING), so lock waits have no timeout
+  bool has_timer_ = false;  // false: timer_create() failed (RLIMIT_SIGPENDING), so lock waits have no timeout
 };
 
 }  // namespace

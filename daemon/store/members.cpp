@@ -18,7 +18,7 @@ std::int64_t ring_column(const ownership::Presence& row) {
 // The UPDATE never lowers `beat` (the count of lease renewals), because an abandoned statement may still run
 // after a newer one. The INSERT is a separate statement, because it can't contain a subquery in a Citus
 // distributed schema.
-Answer<ownership::Renewal> SqlStore::renew_member(const ownership::Presence& own, bool inserts) {
+Answer<ownership::Renewal> SqlStore::renew_member(const ownership::Presence& presence, bool inserts) {
   static const std::string insert =
       R"(INSERT INTO ringside_members (cluster, name, address, role, ring, settled, doubts, beat, id)
          VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) ON CONFLICT (id) DO NOTHING RETURNING beat)";
@@ -27,10 +27,11 @@ Answer<ownership::Renewal> SqlStore::renew_member(const ownership::Presence& own
       WHERE ringside_members.id = $9 AND ringside_members.beat <= $8
       RETURNING (SELECT doubts FROM ringside_members AS other WHERE other.doubts > 0 AND other.id <> $9 LIMIT 1))";
   const auto run = [&](const std::string& sql, const OnRow& on_row) {
-    return modify_row(
+    return modify_member_row(
         sql,
-        {key_text(own.cluster), key_text(own.name), own.address, static_cast<std::int64_t>(own.role),
-         ring_column(own), std::int64_t{own.is_settled}, std::int64_t{own.doubts}, own.beat, own.id},
+        {key_text(presence.cluster), key_text(presence.name), presence.address,
+         static_cast<std::int64_t>(presence.role), ring_column(presence), std::int64_t{presence.is_settled},
+         std::int64_t{presence.doubts}, presence.beat, presence.id},
         on_row);
   };
   auto renewal = ownership::Renewal::removed;
@@ -47,9 +48,9 @@ Answer<ownership::Renewal> SqlStore::renew_member(const ownership::Presence& own
 
 // Skips a locked row, because waiting for the lock would stop this member from renewing its own lease.
 Answer<void> SqlStore::remove_member(const ownership::Presence& row) {
-  const std::string found = "SELECT id FROM ringside_members WHERE id = $1 AND beat = $2" + skip_locked();
-  return modify_row("DELETE FROM ringside_members WHERE id IN (" + found + ") RETURNING beat",
-                    {row.id, row.beat}, [](const ResultRow&) {});
+  const std::string found = "SELECT id FROM ringside_members WHERE id = $1 AND beat = $2" + skip_locked_sql();
+  return modify_member_row("DELETE FROM ringside_members WHERE id IN (" + found + ") RETURNING beat",
+                           {row.id, row.beat}, [](const ResultRow&) {});
 }
 
 Answer<std::vector<ownership::Presence>> SqlStore::members() {

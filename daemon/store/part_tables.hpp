@@ -110,7 +110,8 @@ class PartTables : public PartDeclaration {
  public:
   explicit PartTables(PartDeclaration declared) : PartDeclaration(std::move(declared)) {}
 
-  // The value of Summary::column for a key that has this part. 0 means that there is nothing to load.
+  // The value of Summary::column for a key that has this part. It is never negative, and 0 means that
+  // there is nothing to load.
   [[nodiscard]] virtual std::int64_t summarise(const keys::Part&) const = 0;
   // Returns the parts of these keys, in the same order; null: none. They are read after the keys' rows, so they
   // may be newer than those. The next write of such a row is then refused.

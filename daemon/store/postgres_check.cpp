@@ -15,7 +15,7 @@ using Findings = std::vector<Finding>;
 
 // durability() and replication() take the values of server settings: fsync, synchronous_commit (`commit`) and
 // synchronous_standby_names (`names`). `standbys` is the number of connected standbys.
-Finding durability(std::string_view fsync, std::string_view commit) {
+Finding durability_finding(std::string_view fsync, std::string_view commit) {
   if (fsync == "off")
     return {Level::warning, "fsync is off, so a power cut can destroy the store; turn it on"};
   if (commit == "off")
@@ -24,7 +24,7 @@ Finding durability(std::string_view fsync, std::string_view commit) {
   return {Level::ok, "changes are on disk before they are confirmed"};
 }
 
-Finding replication(std::string_view commit, std::string_view names, std::int64_t standbys) {
+Finding replication_finding(std::string_view commit, std::string_view names, std::int64_t standbys) {
   if (!names.empty() && commit != "local" && commit != "off")
     return standbys > 0
                ? Finding{Level::ok, "changes wait for a synchronous standby, so a failover to it loses none"}
@@ -39,7 +39,7 @@ Finding replication(std::string_view commit, std::string_view names, std::int64_
           "and leave synchronous_commit on"};
 }
 
-Finding connections(std::int64_t free, bool is_pooled) {
+Finding connections_finding(std::int64_t free, bool is_pooled) {
   if (is_pooled)
     return {Level::ok, "there is a connection pooler in front of the server; it must accept " +
                            std::to_string(connections_per_server) +
@@ -108,12 +108,12 @@ Findings check_server(PgConnection& connection, const Schema& schema) {
     return {{Level::error, connection.failure().text}};
   }
   Findings found{{Level::ok, database + " is reachable and runs version " + std::string(row.text(0, 0))},
-                 durability(row.text(0, 2), row.text(0, 3)),
-                 replication(row.text(0, 3), row.text(0, 4), row.number(0, 5)),
-                 connections(row.number(0, 6), connection.is_pooled())};
-  const WallTime its(Millis(row.number(0, 1)));
-  const auto offset =
-      its - std::clamp<std::chrono::system_clock::time_point>(its, before, std::chrono::system_clock::now());
+                 durability_finding(row.text(0, 2), row.text(0, 3)),
+                 replication_finding(row.text(0, 3), row.text(0, 4), row.number(0, 5)),
+                 connections_finding(row.number(0, 6), connection.is_pooled())};
+  const WallTime server_time(Millis(row.number(0, 1)));
+  const auto offset = server_time - std::clamp<std::chrono::system_clock::time_point>(
+                                        server_time, before, std::chrono::system_clock::now());
   if (std::chrono::abs(offset) > limits::clock_tolerance)
     found.push_back({Level::warning,
                      "its clock differs from this host's by " +
@@ -125,7 +125,8 @@ Findings check_server(PgConnection& connection, const Schema& schema) {
   return found;
 }
 
-Finding privileges(PgConnection& connection, const Schema& schema, const PgContents& has, bool distributes) {
+Finding privileges_finding(PgConnection& connection, const Schema& schema, const PgContents& has,
+                           bool distributes) {
   const bool changes = !has.missing.empty() || distributes;
   const PgRows lacking = connection.ask(
       R"(WITH ours AS (SELECT oid, relname, relowner FROM pg_class
@@ -155,7 +156,7 @@ Findings check_worker(PgConnection& coordinator, const Schema& schema, const Cit
   Findings found;
   if (reached)
     found = check_server(connection, schema);
-  else if (reach_through_coordinator(coordinator, shards, server))
+  else if (probe_through_coordinator(coordinator, shards, server))
     found = {{Level::warning,
               "it can only be reached through the coordinator, which is slower: " + reached.error().text}};
   else
@@ -184,7 +185,7 @@ Answer<void> check_all(PgConnection& connection, const Schema& schema, Findings&
   if (!workers) return workers.error();
   const auto distributed = has->has_citus ? is_distributed(connection) : Answer<bool>(false);
   if (!distributed) return distributed.error();
-  found.push_back(privileges(connection, schema, *has, *workers > 0 && !*distributed));
+  found.push_back(privileges_finding(connection, schema, *has, *workers > 0 && !*distributed));
   if (!has->has_citus) return {};
   found.push_back(
       {Level::ok, "workers of Citus: " + std::to_string(*workers) + "; " +

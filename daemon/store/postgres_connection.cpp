@@ -21,9 +21,9 @@ namespace {
 constexpr Millis shortest_poll{1};
 // How often to check for a new endpoint generation while the server is silent. Also the longest poll()
 // timeout.
-constexpr Millis generation_check{250};
-constexpr int abandoned_polls = 20;
-constexpr auto abandoned_pause = std::chrono::milliseconds(100);
+constexpr Millis generation_check_interval{250};
+constexpr int most_abandoned_polls = 20;
+constexpr auto abandoned_poll_pause = std::chrono::milliseconds(100);
 constexpr auto stalled_search_pause = std::chrono::seconds(1);
 
 // By default, the server keeps the connections and locks of a vanished host for two hours. Keepalives detect
@@ -51,25 +51,25 @@ constexpr std::string_view server_error_sqlstates[] = {"08",    "0A", "25", "26"
 // Maps errors to remedies. Statement errors are matched by SQLSTATE. libpq reports no SQLSTATE for a refused
 // connection, so these errors are matched by their message text. A message in another language does not
 // match, and is reported without a remedy.
-struct Cause {
+struct KnownError {
   std::string_view sqlstate, words, remedy;
   bool is_permanent;
   bool lacks_connections = false;
 };
-constexpr std::string_view more_connections =
+constexpr std::string_view more_connections_remedy =
     "a member needs 3 connections to each server, so raise max_connections of the server, or use a pool";
-constexpr std::string_view unknown_pool =
+constexpr std::string_view unknown_pool_remedy =
     "a pool seems to mix prepared statements of its clients; use its session mode, or PgBouncer";
 static_assert(connections_per_server == 3);
-constexpr Cause causes[] = {
-    {"53300", "too many", more_connections, false, true},
-    {"", "connection slots are reserved", more_connections, false, true},
+constexpr KnownError known_errors[] = {
+    {"53300", "too many", more_connections_remedy, false, true},
+    {"", "connection slots are reserved", more_connections_remedy, false, true},
     {"", "max_client_conn", "a member needs 3 connections to each server, so raise this limit of the pool",
      false, true},
     {"", "unsupported startup parameter", "the pool does not pass it on, so set it by ALTER ROLE instead",
      true},
-    {"26000", "", unknown_pool, false},
-    {"42P05", "", unknown_pool, false},
+    {"26000", "", unknown_pool_remedy, false},
+    {"42P05", "", unknown_pool_remedy, false},
     {"42P01", "", "the table was dropped or renamed, so restore it", false},
     {"28P01", "authentication failed",
      "correct the user in state.store, or the password in state.password_file or the passfile", true},
@@ -110,7 +110,7 @@ std::string one_sentence(std::string_view message) {
 
 // The first SQL comment stops Pgpool-II from sending a read to a standby. It only works at the very start of
 // the statement.
-std::string tagged(const std::string& tag, const std::string& sql) {
+std::string tag_statement(const std::string& tag, const std::string& sql) {
   return "/*NO LOAD BALANCE*/ /* " + tag + " */ " + sql;
 }
 
@@ -209,13 +209,13 @@ std::int64_t PgRows::number(int row, int column) const {
 }
 
 bool PgConnection::connect() {
-  prepared_.clear();
-  queued_.clear();
+  prepared_names_.clear();
+  queued_commands_.clear();
   connection_.reset();  // closed first, because the server may allow few connections
   generation_ = endpoint_->generation();
   const auto settings = endpoint_->next_login();
   if (!settings) {
-    fail("", {});
+    record_failure("", {});
     failure_ = settings.error();
     return false;
   }
@@ -229,11 +229,11 @@ bool PgConnection::connect() {
   }
   PGconn* const to = connection_.get();
   if (libpq()->PQstatus(to) != CONNECTION_OK) {
-    fail_lost();
-    endpoint_->refused(failure_);
+    record_lost_connection();
+    endpoint_->record_refused_login(failure_);
     return false;
   }
-  endpoint_->logged_in(libpq()->PQhost(to), libpq()->PQport(to));
+  endpoint_->record_login(libpq()->PQhost(to), libpq()->PQport(to));
   libpq()->PQsetNoticeProcessor(to, ignore_notice, nullptr);  // keeps notices off stderr
   libpq()->PQsetnonblocking(to, 1);
   libpq()->PQenterPipelineMode(to);
@@ -241,7 +241,8 @@ bool PgConnection::connect() {
   const PgRows process = ask("SELECT CAST(pg_backend_pid() AS bigint)");
   is_pooled_ = !process || process.number(0, 0) != libpq()->PQbackendPID(to);
   // Behind a pool, the settings would apply to the pool's own connection.
-  if (!is_pooled_ && client_ == Client::member && !is_cockroach()) return run_unchecked(watch_client_sql);
+  if (!is_pooled_ && client_ == Client::member && !is_cockroach())
+    return run_ignoring_error(watch_client_sql);
   return connection_ != nullptr;
 }
 
@@ -261,9 +262,9 @@ bool PgConnection::is_open() {
 // Only reads are cancelled, because cancelling a write could expose a commit that a synchronous standby
 // hasn't received. The query ignores a server process that is waiting for its client, because that wait may
 // never end.
-bool PgConnection::await_abandoned() {
-  const Abandoned was = abandoned_;
-  for (int polls = 1; has_abandoned(); ++polls) {
+bool PgConnection::await_abandoned_statement() {
+  const Abandoned abandoned_before = abandoned_;
+  for (int polls = 1; has_abandoned_statement(); ++polls) {
     const PgRows rows = ask(
         R"(SELECT coalesce(wait_event_type || ' ' || wait_event, 'nothing'), CAST(pid AS bigint),
              CASE WHEN $2 = 1 THEN pg_cancel_backend(pid) END
@@ -272,20 +273,20 @@ bool PgConnection::await_abandoned() {
         PgParameters::of(tag_, abandoned_only_reads_ ? 1 : 0));
     if (!connection_) return false;
     if (!rows || rows.size() == 0) break;  // stop waiting if the query fails: not all servers support it
-    if (polls == abandoned_polls) {
+    if (polls == most_abandoned_polls) {
       const std::string waits = std::string(rows.text(0, 0));
-      fail("", "an earlier statement is still running in process " + std::to_string(rows.number(0, 1)) +
-                   " and waits for " + waits +
-                   (waits.ends_with("SyncRep")
-                        ? "; start the synchronous standby, or correct synchronous_standby_names"
-                        : "; see pg_stat_activity and pg_locks"));
+      record_failure("", "an earlier statement is still running in process " +
+                             std::to_string(rows.number(0, 1)) + " and waits for " + waits +
+                             (waits.ends_with("SyncRep")
+                                  ? "; start the synchronous standby, or correct synchronous_standby_names"
+                                  : "; see pg_stat_activity and pg_locks"));
       return false;
     }
-    std::this_thread::sleep_for(abandoned_pause);
+    std::this_thread::sleep_for(abandoned_poll_pause);
   }
   // This connection gets responses again, so it may have reached a new primary. Make the other connections
   // reconnect, because they may still point to the unresponsive server.
-  if (was == Abandoned::on_silence) generation_ = endpoint_->next_generation();
+  if (abandoned_before == Abandoned::on_silence) generation_ = endpoint_->next_generation();
   abandoned_ = Abandoned::nothing;
   abandoned_only_reads_ = false;
   return true;
@@ -297,9 +298,9 @@ bool PgConnection::may_be_row_error() const {
                               [this](std::string_view each) { return sqlstate_.starts_with(each); });
 }
 
-void PgConnection::queue(int sent, std::string prepares) {
-  queued_.push_back(std::move(prepares));
-  if (sent == 0) fail_lost();
+void PgConnection::record_queued_command(int sent, std::string prepared_sql) {
+  queued_commands_.push_back(std::move(prepared_sql));
+  if (sent == 0) record_lost_connection();
 }
 
 // If the connection was lost earlier in this transaction, results() reports that.
@@ -307,26 +308,26 @@ void PgConnection::send(const std::string& sql, const PgParameters& parameters) 
   if (!connection_) return;
   const auto& [types, values, lengths, encoded] = parameters;
   const std::vector<int> formats(types.size(), 1);
-  queue(libpq()->PQsendQueryParams(connection_.get(), tagged(tag_, sql).c_str(),
-                                   static_cast<int>(types.size()), types.data(), values.data(),
-                                   lengths.data(), formats.data(), 1));
+  record_queued_command(libpq()->PQsendQueryParams(connection_.get(), tag_statement(tag_, sql).c_str(),
+                                                   static_cast<int>(types.size()), types.data(),
+                                                   values.data(), lengths.data(), formats.data(), 1));
 }
 
 void PgConnection::send_prepared(const std::string& sql, const PgParameters& parameters) {
   if (is_pooled_ || !connection_) return send(sql, parameters);
   const auto& [types, values, lengths, encoded] = parameters;
   const auto count = static_cast<int>(types.size());
-  const auto [prepared, is_new] = prepared_.try_emplace(sql);
+  const auto [prepared, is_new] = prepared_names_.try_emplace(sql);
   if (is_new) {
-    prepared->second = tag_ + "_" + std::to_string(++names_);
-    queue(libpq()->PQsendPrepare(connection_.get(), prepared->second.c_str(), tagged(tag_, sql).c_str(),
-                                 count, types.data()),
-          sql);
+    prepared->second = tag_ + "_" + std::to_string(++prepared_name_count_);
+    record_queued_command(libpq()->PQsendPrepare(connection_.get(), prepared->second.c_str(),
+                                                 tag_statement(tag_, sql).c_str(), count, types.data()),
+                          sql);
   }
   const std::vector<int> formats(types.size(), 1);
   if (connection_)
-    queue(libpq()->PQsendQueryPrepared(connection_.get(), prepared->second.c_str(), count, values.data(),
-                                       lengths.data(), formats.data(), 1));
+    record_queued_command(libpq()->PQsendQueryPrepared(connection_.get(), prepared->second.c_str(), count,
+                                                       values.data(), lengths.data(), formats.data(), 1));
 }
 
 PgRows PgConnection::ask(const std::string& sql, const PgParameters& parameters) {
@@ -336,7 +337,7 @@ PgRows PgConnection::ask(const std::string& sql, const PgParameters& parameters)
 }
 
 bool PgConnection::scan(const std::string& sql, const OnRows& on_rows) {
-  assert(queued_.empty());
+  assert(queued_commands_.empty());
   send(sql);
   if (connection_) libpq()->PQsetSingleRowMode(connection_.get());
   const auto rest = results(on_rows);
@@ -347,10 +348,10 @@ bool PgConnection::scan(const std::string& sql, const OnRows& on_rows) {
 // as an extra result (findings/libpq-result-before-failed-commit.sh). So an error anywhere takes precedence
 // over the other results.
 std::optional<std::vector<PgRows>> PgConnection::results(const OnRows& on_single_row) {
-  const std::vector<std::string> queued = std::exchange(queued_, {});
+  const std::vector<std::string> queued = std::exchange(queued_commands_, {});
   if (!connection_) return std::nullopt;
   std::vector<PgRows> received;
-  if (!receive(received, on_single_row)) {
+  if (!receive_results(received, on_single_row)) {
     abandoned_ = std::max(abandoned_, Abandoned::on_error);
     return std::nullopt;
   }
@@ -361,50 +362,51 @@ std::optional<std::vector<PgRows>> PgConnection::results(const OnRows& on_single
   std::vector<PgRows> results;
   for (std::size_t i = 0; i < queued.size(); ++i) {
     if (std::cmp_greater_equal(i, error - received.begin()))
-      prepared_.erase(queued[i]);
+      prepared_names_.erase(queued[i]);
     else if (queued[i].empty())
       results.push_back(std::move(received[i]));
   }
   has_failed_ = false;
   if (error == received.end() && received.size() == queued.size()) return results;
-  fail_with(error == received.end() ? nullptr : error->get());
+  record_statement_error(error == received.end() ? nullptr : error->get());
   return std::nullopt;
 }
 
 // Records the error of a statement, and ends its transaction block.
-void PgConnection::fail_with(const PGresult* error) {
+void PgConnection::record_statement_error(const PGresult* error) {
   const char* const sqlstate = libpq()->PQresultErrorField(error, PG_DIAG_SQLSTATE);
   const char* const message = libpq()->PQresultErrorField(error, PG_DIAG_MESSAGE_PRIMARY);
-  if (sqlstate == nullptr || message == nullptr) return fail_lost();
+  if (sqlstate == nullptr || message == nullptr) return record_lost_connection();
   // A server that has become a standby refuses writes. Disconnect, so that the next call finds the primary.
   if (sqlstate == std::string_view("25006")) connection_.reset();
   if (connection_ && libpq()->PQtransactionStatus(connection_.get()) == PQTRANS_INERROR &&
-      !run_unchecked("ROLLBACK"))
+      !run_ignoring_error("ROLLBACK"))
     return;
-  fail(sqlstate, message);
-  if (!hit_lock_timeout() || is_cockroach() || Clock::now() < next_search_) return;
-  next_search_ = Clock::now() + stalled_search_pause;
-  static_cast<void>(run_unchecked(end_stalled_sql));  // if the connection is lost here, failure() says so
+  record_failure(sqlstate, message);
+  if (!hit_lock_timeout() || is_cockroach() || Clock::now() < next_stalled_search_) return;
+  next_stalled_search_ = Clock::now() + stalled_search_pause;
+  static_cast<void>(
+      run_ignoring_error(end_stalled_sql));  // if the connection is lost here, failure() says so
 }
 
 // Runs a statement and ignores its SQL error, either to preserve failure() or because a compatible server may
 // not support the statement. Returns false if the connection is lost.
-bool PgConnection::run_unchecked(const std::string& sql) {
+bool PgConnection::run_ignoring_error(const std::string& sql) {
   std::vector<PgRows> ignored;
   send(sql);
-  queued_.clear();
-  return connection_ && receive(ignored);
+  queued_commands_.clear();
+  return connection_ && receive_results(ignored);
 }
 
-// Reads the results of all queued commands. Returns false if the connection is lost. libpq ends the results of
-// each command with a null, so two in a row mean that it expects nothing more.
-bool PgConnection::receive(std::vector<PgRows>& into, const OnRows& on_single_row) {
+// Reads the results of all queued commands. Returns false if the connection is lost. libpq ends the results
+// of each command with a null, so two in a row mean that it expects nothing more.
+bool PgConnection::receive_results(std::vector<PgRows>& into, const OnRows& on_single_row) {
   int nulls = libpq()->PQpipelineSync(connection_.get()) == 0 ? 2 : 0;
   while (nulls < 2) {
-    if (!wait()) return false;
+    if (!wait_for_result()) return false;
     PgRows next(libpq()->PQgetResult(connection_.get()));
     if (next && libpq()->PQresultStatus(next.get()) == PGRES_PIPELINE_SYNC) {
-      endpoint_->note_answer(Clock::now());
+      endpoint_->record_round_trip(Clock::now());
       return true;
     }
     nulls = next ? 0 : nulls + 1;
@@ -412,30 +414,32 @@ bool PgConnection::receive(std::vector<PgRows>& into, const OnRows& on_single_ro
     if (libpq()->PQresultStatus(next.get()) != PGRES_SINGLE_TUPLE) {
       into.push_back(std::move(next));
     } else if (!on_single_row(next)) {
-      fail("", "the rest of a result was not read");
+      record_failure("", "the rest of a result was not read");
       connection_.reset();
       return false;
     }
   }
-  fail_lost();
+  record_lost_connection();
   return false;
 }
 
 // Waits until all statements are sent and a result can be read.
 //
-// A quiet socket does not mean that there is nothing to read. OpenSSL takes a whole TLS record of up to 16 KiB off
-// the socket, but PQconsumeInput() may have room for only 8 KiB of it, and libpq doesn't tell us that the rest is
-// waiting. PostgreSQL's own records are small enough, but those of a TLS proxy are not. So we consume input after
-// every poll, even one that timed out, and keep the polls short after any activity (decisions/0120).
-bool PgConnection::wait() {
+// A quiet socket does not mean that there is nothing to read. OpenSSL takes a whole TLS record of up to 16
+// KiB off the socket, but PQconsumeInput() may have room for only 8 KiB of it, and libpq doesn't tell us that
+// the rest is waiting. PostgreSQL's own records are small enough, but those of a TLS proxy are not. So we
+// consume input after every poll, even one that timed out, and keep the polls short after any activity
+// (decisions/0120).
+bool PgConnection::wait_for_result() {
   PGconn* const to = connection_.get();
   for (Millis silent{};;) {
     const int unsent = libpq()->PQflush(to);
     if (unsent < 0) break;
     if (unsent == 0 && libpq()->PQisBusy(to) == 0) return true;
-    const bool is_outdated = silent >= generation_check && generation_ != endpoint_->generation();
+    const bool is_outdated = silent >= generation_check_interval && generation_ != endpoint_->generation();
     if (silent < timeout_ && !is_outdated) {
-      const Millis pause = std::clamp(std::min(silent, timeout_ - silent), shortest_poll, generation_check);
+      const Millis pause =
+          std::clamp(std::min(silent, timeout_ - silent), shortest_poll, generation_check_interval);
       pollfd socket{libpq()->PQsocket(to), static_cast<short>(unsent > 0 ? POLLIN | POLLOUT : POLLIN), 0};
       const int ready = ::poll(&socket, 1, static_cast<int>(pause.count()));
       silent = ready == 0 ? silent + pause : Millis();
@@ -443,47 +447,49 @@ bool PgConnection::wait() {
       continue;
     }
     // If other connections still get responses, only this statement is stuck, and they needn't reconnect.
-    if (generation_ == endpoint_->generation() && endpoint_->answered_at() < Clock::now() - timeout_ / 2) {
-      endpoint_->was_silent(libpq()->PQhost(to), libpq()->PQport(to));
+    if (generation_ == endpoint_->generation() &&
+        endpoint_->last_round_trip() < Clock::now() - timeout_ / 2) {
+      endpoint_->record_silent_host(libpq()->PQhost(to), libpq()->PQport(to));
       abandoned_ = Abandoned::on_silence;
     }
-    fail("", "the server has not responded in time");
+    record_failure("", "the server has not responded in time");
     connection_.reset();
     return false;
   }
-  fail_lost();
+  record_lost_connection();
   return false;
 }
 
-void PgConnection::fail(std::string_view sqlstate, std::string_view message) {
+void PgConnection::record_failure(std::string_view sqlstate, std::string_view message) {
   has_failed_ = true;
   sqlstate_ = sqlstate;
   message_ = one_sentence(message);
   failure_ = {"PostgreSQL: " + message_};
-  const auto* const cause = std::ranges::find_if(causes, [&](const Cause& each) {
+  const auto* const cause = std::ranges::find_if(known_errors, [&](const KnownError& each) {
     return sqlstate.empty() ? !each.words.empty() && message.find(each.words) != message.npos
                             : each.sqlstate == sqlstate;
   });
-  if (cause == std::end(causes)) return;
+  if (cause == std::end(known_errors)) return;
   failure_.text += "; " + std::string(cause->remedy);
   failure_.is_permanent = cause->is_permanent;
   failure_.lacks_connections = cause->lacks_connections;
 }
 
-void PgConnection::fail_lost() {
-  fail("", libpq()->PQerrorMessage(connection_.get()));
+void PgConnection::record_lost_connection() {
+  record_failure("", libpq()->PQerrorMessage(connection_.get()));
   connection_.reset();
 }
 
 void PgConnection::refuse_standby() {
-  fail("",
-       "a standby has served a read, so it may be stale; let the pool or proxy send all statements of "
-       "ringside to the primary");
+  record_failure(
+      "",
+      "a standby has served a read, so it may be stale; let the pool or proxy send all statements of "
+      "ringside to the primary");
   connection_.reset();
 }
 
 void PgConnection::reject(std::string_view message) {
-  if (ask("ROLLBACK")) fail("P0001", message);
+  if (ask("ROLLBACK")) record_failure("P0001", message);
 }
 
 bool PgConnection::is_postgres() const {

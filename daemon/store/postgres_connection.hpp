@@ -22,7 +22,7 @@ namespace ringside::store {
 // statement. The shorter one is for schema changes, because all statements of running members queue up behind
 // a waiting schema change.
 inline constexpr const char* longest_lock_wait = "2500ms";
-inline constexpr const char* conversion_lock_wait = "100ms";
+inline constexpr const char* schema_change_lock_wait = "100ms";
 
 // The SQLSTATE of a division by zero, which our statements provoke on purpose to abort their transaction.
 inline constexpr std::string_view division_by_zero = "22012";
@@ -87,10 +87,10 @@ class PgRows {
   [[nodiscard]] std::int64_t number(int row, int column) const;
 
  private:
-  struct Clear {
+  struct FreeResult {
     void operator()(PGresult* result) const { libpq()->PQclear(result); }
   };
-  std::unique_ptr<PGresult, Clear> result_;
+  std::unique_ptr<PGresult, FreeResult> result_;
 };
 
 class PgConnection {
@@ -113,11 +113,11 @@ class PgConnection {
   // Waits up to 2 s for the server to finish a statement whose result we gave up on. A blocked server process
   // doesn't notice that its connection was closed, so without this wait such processes could pile up. Returns
   // false on error (see failure()), and the caller must then send no other statement.
-  [[nodiscard]] bool await_abandoned();
-  [[nodiscard]] bool has_abandoned() const { return abandoned_ != Abandoned::nothing; }
-  // Call after a read-only round trip has failed. It permits await_abandoned() to cancel the statement if it
-  // is still running.
-  void allow_cancel() { abandoned_only_reads_ = has_abandoned(); }
+  [[nodiscard]] bool await_abandoned_statement();
+  [[nodiscard]] bool has_abandoned_statement() const { return abandoned_ != Abandoned::nothing; }
+  // Call after a read-only round trip has failed. It permits await_abandoned_statement() to cancel the
+  // statement if it is still running.
+  void allow_cancel() { abandoned_only_reads_ = has_abandoned_statement(); }
   // Sets how long the server may be silent before a statement is abandoned. Returns the previous value.
   Millis set_timeout(Millis timeout) { return std::exchange(timeout_, timeout); }
 
@@ -164,34 +164,35 @@ class PgConnection {
  private:
   // Why we stopped waiting for a statement that may still be running on the server.
   enum class Abandoned : std::uint8_t { nothing, on_error, on_silence };
-  struct Finish {
+  struct CloseConnection {
     void operator()(PGconn* connection) const { libpq()->PQfinish(connection); }
   };
 
   // Records a command that was passed to libpq. `sent` is libpq's return value.
-  void queue(int sent, std::string prepares = {});
+  void record_queued_command(int sent, std::string prepared_sql = {});
   [[nodiscard]] std::optional<std::vector<PgRows>> results(const OnRows& on_single_row);
-  [[nodiscard]] bool receive(std::vector<PgRows>& into, const OnRows& on_single_row = {});
-  [[nodiscard]] bool wait();
-  void fail(std::string_view sqlstate, std::string_view message);
-  void fail_with(const PGresult* error);
-  [[nodiscard]] bool run_unchecked(const std::string& sql);
-  void fail_lost();  // records libpq's error, and closes the connection
+  // These three return false if the connection is lost.
+  [[nodiscard]] bool receive_results(std::vector<PgRows>& into, const OnRows& on_single_row = {});
+  [[nodiscard]] bool wait_for_result();
+  void record_failure(std::string_view sqlstate, std::string_view message);
+  void record_statement_error(const PGresult* error);
+  [[nodiscard]] bool run_ignoring_error(const std::string& sql);
+  void record_lost_connection();  // records libpq's error, and closes the connection
 
   std::shared_ptr<PgEndpoint> endpoint_;
   Client client_;
   // Included in the text of every statement, so that we can find our statements in pg_stat_activity.
   std::string tag_ = (client_ == Client::member ? "ringside_member_" : "ringside_copy_") + new_id();
-  Instant next_search_{};  // earliest time to search for stalled transactions again
-  std::unique_ptr<PGconn, Finish> connection_;
+  Instant next_stalled_search_{};  // earliest time to search for stalled transactions again
+  std::unique_ptr<PGconn, CloseConnection> connection_;
   std::uint64_t generation_ = 0;  // the endpoint's generation when this connection was opened
   Millis timeout_{3000};
   bool is_pooled_ = false, has_failed_ = false, abandoned_only_reads_ = false;
   Abandoned abandoned_ = Abandoned::nothing;
-  std::map<std::string, std::string> prepared_;  // maps SQL text to its prepared statement's name
-  std::uint64_t names_ = 0;                      // counter for unique names of prepared statements
+  std::map<std::string, std::string> prepared_names_;  // maps SQL text to its prepared statement's name
+  std::uint64_t prepared_name_count_ = 0;              // counter for unique names of prepared statements
   // One item per queued command: the SQL that it prepares, or "" if it executes a statement.
-  std::vector<std::string> queued_;
+  std::vector<std::string> queued_commands_;
   Failure failure_;
   std::string message_, sqlstate_;
 };

@@ -10,11 +10,11 @@
 namespace ringside::store {
 namespace {
 
-constexpr Millis shortest_pause{100}, longest_pause{10'000};
+constexpr Millis shortest_login_backoff{100}, longest_login_backoff{10'000};
 
 // Whether the URL is safe to give to libpq. With special characters in the password, libpq splits the URL at
 // the wrong places, and its messages then quote part of the password as a host, a port or a database.
-bool is_plain(const std::string& url) {
+bool is_unambiguous_url(const std::string& url) {
   const bool has_scheme = url.starts_with("postgres://") || url.starts_with("postgresql://");
   const std::string_view rest = std::string_view(url).substr(has_scheme ? url.find("//") + 2 : 0);
   const auto at = rest.find('@');
@@ -38,7 +38,8 @@ Answer<PgSettings> parse_url(const std::string& url, bool writes) {
         "install the package libpq5",
         true};
   char* why = nullptr;  // libpq's error message; never shown, because it may quote the password
-  PQconninfoOption* const options = is_plain(url) ? libpq()->PQconninfoParse(url.c_str(), &why) : nullptr;
+  PQconninfoOption* const options =
+      is_unambiguous_url(url) ? libpq()->PQconninfoParse(url.c_str(), &why) : nullptr;
   PgSettings settings;
   for (const auto* each = options; each != nullptr && each->keyword != nullptr; ++each)
     if (each->val != nullptr) settings.emplace(each->keyword, each->val);
@@ -82,7 +83,7 @@ void Password::note_success(const std::string& text) {
 
 bool Password::take_login_test(Instant now) {
   const std::lock_guard lock(mutex_);
-  if (current_ == last_working_ || (tried_at_ && now < *tried_at_ + longest_pause)) return false;
+  if (current_ == last_working_ || (tried_at_ && now < *tried_at_ + longest_login_backoff)) return false;
   tried_at_ = now;
   return true;
 }
@@ -94,7 +95,7 @@ bool Password::is_refused() const {
 
 Answer<PgSettings> PgEndpoint::next_login() const {
   const std::lock_guard lock(mutex_);
-  if (Clock::now() < paused_until_) return refusal_;
+  if (Clock::now() < backoff_ends_at_) return refusal_;
   PgSettings settings = settings_;
   for (const char* const keyword : {"host", "hostaddr", "port"}) {
     const auto items = items_of(settings_, keyword);
@@ -106,32 +107,33 @@ Answer<PgSettings> PgEndpoint::next_login() const {
   return settings;
 }
 
-std::size_t PgEndpoint::index_of(const std::string& host, const std::string& port) const {
+std::size_t PgEndpoint::index_of_host(const std::string& host, const std::string& port) const {
   const auto names = items_of(settings_, "host"), ports = items_of(settings_, "port");
   const auto hosts = names.front().empty() ? items_of(settings_, "hostaddr") : names;
   for (std::size_t i = 0; i < hosts.size(); ++i)
-    if (const std::string& its = ports[i % ports.size()]; hosts[i] == host && (its.empty() || its == port))
+    if (const std::string& listed_port = ports[i % ports.size()];
+        hosts[i] == host && (listed_port.empty() || listed_port == port))
       return i;
   return 0;
 }
 
-void PgEndpoint::logged_in(const std::string& host, const std::string& port) {
+void PgEndpoint::record_login(const std::string& host, const std::string& port) {
   const std::lock_guard lock(mutex_);
-  first_host_ = index_of(host, port);
-  pause_ = {};
+  first_host_ = index_of_host(host, port);
+  login_backoff_ = {};
 }
 
-void PgEndpoint::refused(const Failure& failure) {
+void PgEndpoint::record_refused_login(const Failure& failure) {
   if (!failure.is_permanent) return;
   const std::lock_guard lock(mutex_);
   refusal_ = failure;
-  pause_ = std::clamp(2 * pause_, shortest_pause, longest_pause);
-  paused_until_ = Clock::now() + pause_;
+  login_backoff_ = std::clamp(2 * login_backoff_, shortest_login_backoff, longest_login_backoff);
+  backoff_ends_at_ = Clock::now() + login_backoff_;
 }
 
-void PgEndpoint::was_silent(const std::string& host, const std::string& port) {
+void PgEndpoint::record_silent_host(const std::string& host, const std::string& port) {
   const std::lock_guard lock(mutex_);
-  first_host_ = index_of(host, port) + 1;
+  first_host_ = index_of_host(host, port) + 1;
 }
 
 }  // namespace ringside::store

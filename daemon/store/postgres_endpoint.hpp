@@ -31,33 +31,34 @@ class PgEndpoint {
   // Returns the parameters for the next login, with the host that is most likely to respond listed first.
   // During the backoff after a refused login, returns that refusal instead.
   [[nodiscard]] Answer<PgSettings> next_login() const;
-  void logged_in(const std::string& host, const std::string& port);
+  // Makes the next login start with this host, and resets the backoff.
+  void record_login(const std::string& host, const std::string& port);
   // Starts an exponential backoff for further logins, unless the failure is transient.
-  void refused(const Failure&);
+  void record_refused_login(const Failure&);
   // Makes the next login start with the host after this one.
-  void was_silent(const std::string& host, const std::string& port);
+  void record_silent_host(const std::string& host, const std::string& port);
 
   // A connection opened in an earlier generation may point to a former primary, and must be closed. This
   // counter is unrelated to keys::Generation, which changes when the store is restored.
   [[nodiscard]] std::uint64_t generation() const { return generation_; }
   std::uint64_t next_generation() { return ++generation_; }
   // When any connection last completed a round trip.
-  void note_answer(Instant now) { answered_at_ = now; }
-  [[nodiscard]] Instant answered_at() const { return answered_at_; }
+  void record_round_trip(Instant now) { last_round_trip_ = now; }
+  [[nodiscard]] Instant last_round_trip() const { return last_round_trip_; }
 
  private:
-  [[nodiscard]] std::size_t index_of(const std::string& host, const std::string& port) const;
+  [[nodiscard]] std::size_t index_of_host(const std::string& host, const std::string& port) const;
 
   const PgSettings settings_;
   const std::shared_ptr<Password> password_;
   std::atomic<std::uint64_t> generation_ = 0;
-  std::atomic<Instant> answered_at_ = Instant::min();
+  std::atomic<Instant> last_round_trip_ = Instant::min();
 
   mutable std::mutex mutex_;
   std::size_t first_host_ = 0;  // index in the list of hosts, modulo its size
   Failure refusal_;
-  Millis pause_{};  // the current backoff after a refused login
-  Instant paused_until_{};
+  Millis login_backoff_{};  // the current backoff after a refused login
+  Instant backoff_ends_at_{};
 };
 
 }  // namespace ringside::store

@@ -32,7 +32,7 @@ inline PgParameters parameters_of(std::span<const Parameter> values) {
 
 // Takes the ids of stored requests between keys. Returns two array parameters: the slices of the sending
 // keys, and the ids as text.
-inline PgParameters by_ids(std::span<const keys::RepeatId> ids) {
+inline PgParameters id_parameters(std::span<const keys::RepeatId> ids) {
   Numbers slices;
   std::vector<std::string> texts;
   for (const keys::RepeatId id : ids) {

@@ -13,25 +13,25 @@
 namespace ringside::store {
 namespace {
 
-constexpr int most_races = 20;  // attempts to create the tables while racing with other members
+constexpr int most_creation_attempts = 20;  // attempts to create the tables while racing with other members
 // Backoff after a schema change has timed out on a lock. Waiting for the lock blocks the running members, so
 // we don't retry at once.
-constexpr auto conversion_pause = std::chrono::seconds(1);
-constexpr int most_pauses = 3;
+constexpr auto schema_change_pause = std::chrono::seconds(1);
+constexpr int most_schema_change_pauses = 3;
 // How often to retry a direct connection to a worker. This is rare because an attempt blocks for 2 s if a
 // firewall drops the packets.
 constexpr auto direct_retry_pause = std::chrono::minutes(1);
 
 // Whether the last statement failed because another session created the same thing at the same time. Even
 // with IF NOT EXISTS, PostgreSQL then reports a duplicate key, table or type.
-bool is_race(const PgConnection& connection) {
+bool lost_creation_race(const PgConnection& connection) {
   const auto state = connection.sqlstate();
   return connection.is_retryable_conflict() || state == "23505" || state == "42P07" || state == "42710";
 }
 
 // Runs a statement with a server-side lock timeout. A client-side timeout isn't enough here: if opening the
-// store fails, the connection object is destroyed, so await_abandoned() can't stop blocked statements from
-// piling up on the server.
+// store fails, the connection object is destroyed, so await_abandoned_statement() can't stop blocked
+// statements from piling up on the server.
 PgRows ask_with_lock_timeout(PgConnection& connection, const std::string& sql,
                              const PgParameters& parameters = PgParameters(0),
                              const std::string& lock_wait = longest_lock_wait) {
@@ -43,13 +43,14 @@ PgRows ask_with_lock_timeout(PgConnection& connection, const std::string& sql,
 // Runs each statement in its own transaction, because YugabyteDB cannot create tables in a larger one, and so
 // that reads can continue while an index is built. The row of ringside_store is inserted last, so its
 // presence implies that the tables exist.
-bool complete_tables(PgConnection& connection, const PgContents& has, const std::string& app) {
+// Returns false on error.
+bool create_missing_objects(PgConnection& connection, const PgContents& has, const std::string& app) {
   for (const std::string& sql : has.missing)
     if (!ask_with_lock_timeout(connection, sql, PgParameters(0),
-                               has.identity ? conversion_lock_wait : longest_lock_wait))
+                               has.identity ? schema_change_lock_wait : longest_lock_wait))
       return false;
   if (has.identity)
-    return !is_unclaimed(has, app) ||
+    return !needs_owner_app(has, app) ||
            ask_with_lock_timeout(connection, "UPDATE ringside_store SET app = $1 WHERE app = ''",
                                  PgParameters::of(app));
   return bool(ask_with_lock_timeout(connection,
@@ -105,18 +106,18 @@ std::string row_security_advice(const std::vector<std::string>& tables) {
 
 Answer<PgContents> read_contents(PgConnection& connection, const Expected& expected) {
   PgContents has;
-  const PgRows about = ask_with_lock_timeout(connection, "SELECT * FROM ringside_store");
-  if (!about && connection.sqlstate() != "42P01") return connection.failure();
-  if (about && about.size() > 0) has.identity = identity_in(about, 0);
+  const PgRows identity_rows = ask_with_lock_timeout(connection, "SELECT * FROM ringside_store");
+  if (!identity_rows && connection.sqlstate() != "42P01") return connection.failure();
+  if (identity_rows && identity_rows.size() > 0) has.identity = identity_in(identity_rows, 0);
 
-  const PgRows parts = connection.ask(
+  const PgRows relations = connection.ask(
       R"(SELECT relname, nspname, current_schema(), NULLIF(indisvalid, true)
          FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace
            LEFT JOIN pg_index ON indexrelid = pg_class.oid
          WHERE (relname LIKE 'ringside\_%' OR relname = 'pg_dist_local_group') AND pg_table_is_visible(pg_class.oid))");
-  if (!parts) return connection.failure();
-  for (int i = 0; i < parts.size(); ++i) {
-    const std::string name(parts.text(i, 0)), schema(parts.text(i, 1)), first(parts.text(i, 2));
+  if (!relations) return connection.failure();
+  for (int i = 0; i < relations.size(); ++i) {
+    const std::string name(relations.text(i, 0)), schema(relations.text(i, 1)), first(relations.text(i, 2));
     if ((name == "ringside_store" || name == "ringside_state") && schema != first)
       return Failure{connection.database() + " has the tables of ringside in the schema '" + schema +
                          "', but the search_path begins with '" + first +
@@ -124,7 +125,7 @@ Answer<PgContents> read_contents(PgConnection& connection, const Expected& expec
                          "' alone to use them, or to '" + first + "' alone for a store of its own",
                      true};
     has.objects.insert(name);
-    if (!parts.is_null(i, 3)) has.invalid_indexes.push_back(name);
+    if (!relations.is_null(i, 3)) has.invalid_indexes.push_back(name);
   }
   auto filtered = check_row_security(connection, expected.schema);
   if (!filtered) return std::move(filtered).error();
@@ -154,18 +155,18 @@ Answer<void> PgSession::connect(bool retries_direct) {
     direct_ = {PgConnection(worker_ ? worker_->direct : database_->endpoint)};
     detour_.reset();
   }
-  return worker_ ? connect_to_worker(retries_direct) : open(direct_, &PgSession::prepare_tables);
+  return worker_ ? connect_to_worker(retries_direct) : open_link(direct_, &PgSession::prepare_tables);
 }
 
 // If the check fails, the connection stays open, so that retries don't load the server with new logins.
-Answer<void> PgSession::open(Link& link, Check check) {
+Answer<void> PgSession::open_link(Link& link, ServerCheck check) {
   PgConnection& connection = link.connection;
   if (!connection.is_open()) {
-    link.is_checked = link.has_use_lock = false;
+    link.is_checked = link.holds_in_use_lock = false;
     if (!connection.connect()) return connection.failure();
   }
   if (link.is_checked) return {};
-  if (!connection.await_abandoned()) return connection.failure();
+  if (!connection.await_abandoned_statement()) return connection.failure();
   auto checked = (this->*check)(connection);
   link.is_checked = checked.has_value();
   return checked;
@@ -179,9 +180,10 @@ Answer<void> PgSession::connect_to_worker(bool retries_direct) {
   if (!was_open && !worker_->is_reachable && !retries_direct && (!detour_ || detour_->is_checked))
     return open_detour();
 
-  auto opened = was_open ? Answer<void>() : open(direct_, &PgSession::check_worker);
+  auto opened = was_open ? Answer<void>() : open_link(direct_, &PgSession::check_worker);
   // A worker that is still busy with an abandoned statement would be no faster through the coordinator.
-  const bool is_reachable = opened || (direct_.connection.is_open() && direct_.connection.has_abandoned());
+  const bool is_reachable =
+      opened || (direct_.connection.is_open() && direct_.connection.has_abandoned_statement());
   if (retries_direct) retry_direct_at_ = Clock::now() + direct_retry_pause;
   const bool was_reachable = (!was_open || retries_direct) && worker_->is_reachable.exchange(is_reachable);
   // Unless the worker actively refused the login, the other sessions' connections to it are probably dead
@@ -198,7 +200,7 @@ Answer<void> PgSession::connect_to_worker(bool retries_direct) {
 
 Answer<void> PgSession::open_detour() {
   if (!detour_) detour_.emplace(Link{PgConnection(worker_->detour)});
-  return open(*detour_, &PgSession::check_detour);
+  return open_link(*detour_, &PgSession::check_detour);
 }
 
 Answer<void> PgSession::check_worker(PgConnection& connection) {
@@ -212,46 +214,47 @@ Answer<void> PgSession::check_detour(PgConnection& connection) {
   ++detour_checks_;
   if (auto has = read_contents(connection, {schema(), database_->options.app, identity().id}); !has)
     return std::move(has).error();
-  return reach_through_coordinator(connection, *shards(), server_);
+  return probe_through_coordinator(connection, *shards(), server_);
 }
 
 Answer<void> PgSession::prepare_tables(PgConnection& connection) {
   const std::string& app = database_->options.app;
   const Options::Prepares prepares = database_->options.prepares;
-  std::unique_lock converting(database_->converting, std::defer_lock);
+  std::unique_lock schema_change_lock(database_->schema_change_lock, std::defer_lock);
   int pauses = 0;
-  const auto retries = [&] {
-    if (!connection.hit_lock_timeout()) return is_race(connection);
-    if (!converting) converting.lock();
-    std::this_thread::sleep_for(conversion_pause);
-    return ++pauses < most_pauses;
+  // Returns whether the last failure is worth a retry, and backs off first after a lock timeout.
+  const auto prepare_retry = [&] {
+    if (!connection.hit_lock_timeout()) return lost_creation_race(connection);
+    if (!schema_change_lock) schema_change_lock.lock();
+    std::this_thread::sleep_for(schema_change_pause);
+    return ++pauses < most_schema_change_pauses;
   };
-  for (int tries = 0; tries < most_races; ++tries) {
+  for (int tries = 0; tries < most_creation_attempts; ++tries) {
     auto has = read_contents(connection, {schema(), app, identity().id});
     if (!has) return std::move(has).error();
     if (prepares == Options::Prepares::nothing && !has->identity)
-      return without_tables(connection.database());
+      return no_tables_failure(connection.database());
     // Only a starting member creates missing indexes. A running member can work without one, building it
     // would block all writes, and an operator may be rebuilding it already.
-    const bool lacks_parts = identity().id.empty() && !has->missing.empty();
+    const bool lacks_objects = identity().id.empty() && !has->missing.empty();
     if (prepares != Options::Prepares::nothing &&
-        (!has->identity || lacks_parts || is_unclaimed(*has, app))) {
-      if (!complete_tables(connection, *has, app) && !retries()) return connection.failure();
+        (!has->identity || lacks_objects || needs_owner_app(*has, app))) {
+      if (!create_missing_objects(connection, *has, app) && !prepare_retry()) return connection.failure();
       continue;
     }
     // Only a starting member distributes the tables, because doing so blocks all other members until it is
     // done.
     if (prepares == Options::Prepares::distribution && has->has_citus && identity().id.empty())
       if (auto done = distribute(connection, schema(), has->identity->id); !done || *done) {
-        if (!done && !retries()) return std::move(done).error();
+        if (!done && !prepare_retry()) return std::move(done).error();
         continue;
       }
-    return learn(std::move(*has->identity), has->has_citus);
+    return remember(std::move(*has->identity), has->has_citus);
   }
   return Failure{"the tables in " + connection.database() + " keep changing while ringside creates them"};
 }
 
-Answer<void> PgSession::learn(Identity identity, bool has_citus) {
+Answer<void> PgSession::remember(Identity identity, bool has_citus) {
   // Tables that Citus manages in another way, as in a distributed schema, are used through the coordinator.
   auto shards = has_citus && identity.format == distributed_format
                     ? read_shards(direct_.connection, database_->known().shards)
@@ -261,11 +264,11 @@ Answer<void> PgSession::learn(Identity identity, bool has_citus) {
       has_citus && !*shards ? store::is_distributed(direct_.connection) : Answer<bool>(*shards != nullptr);
   if (!distributed) return distributed.error();
   known_ = {std::move(identity), std::move(*shards), *distributed};
-  database_->learn(known_);
+  database_->remember(known_);
   return {};
 }
 
-Answer<void> PgSession::learn_generation() {
+Answer<void> PgSession::refresh_generation() {
   Answer<keys::Generation> generation = identity().generation;
   if (shards() != nullptr)
     generation = read_marker_constraint(connection(), identity().id);
@@ -276,8 +279,8 @@ Answer<void> PgSession::learn_generation() {
   else if (results->front().size() > 0)
     generation = results->front().number(0, 0);
   if (!generation) return generation.error();
-  if (*generation == unfinished) return unfinished_copy(connection().database());
-  database_->learn(known_.identity.generation = *generation);
+  if (*generation == unfinished) return unfinished_copy_failure(connection().database());
+  database_->remember(known_.identity.generation = *generation);
   return {};
 }
 
@@ -287,10 +290,10 @@ Answer<void> PgSession::learn_generation() {
 // The incarnation combines three signs of lost writes: a failover changes the server's start time, crash
 // recovery resets the statistics, and a restore gives the table a new file node.
 Answer<Status> PgSession::status() {
-  if (auto there =
+  if (auto connected =
           connect(Clock::now() >= retry_direct_at_ || (worker_ && !worker_->is_reachable && !detour_));
-      !there)
-    return std::move(there).error();
+      !connected)
+    return std::move(connected).error();
   std::string sql = "SELECT CAST(extract(epoch FROM clock_timestamp()) * 1000000 AS bigint), ";
   sql += connection().is_cockroach()
              ? "''"
@@ -300,35 +303,38 @@ Answer<Status> PgSession::status() {
   sql += connection().is_cockroach() ? ", NULL" : ", NULLIF(pg_is_in_recovery(), false)";
   if (!worker_) sql += " FROM ringside_store";
   const bool only_reads = database_->options.prepares == Options::Prepares::nothing;
-  // Take use_lock to show that the store is in use. A pool would pass a session-level lock on to other
+  // Take in_use_lock to show that the store is in use. A pool would pass a session-level lock on to other
   // clients, so there we take it only for this transaction. A copy then detects this member by seeing it wait
   // for the lock.
-  const bool shows_use = !worker_ && !direct_.has_use_lock && connection().is_postgres() && !only_reads;
+  const bool takes_in_use_lock =
+      !worker_ && !direct_.holds_in_use_lock && connection().is_postgres() && !only_reads;
   const std::string lock = std::string(connection().is_pooled() ? "SELECT pg_advisory_xact_lock_shared("
                                                                 : "SELECT pg_advisory_lock_shared(") +
-                           use_lock + ")";
+                           in_use_lock + ")";
 
   Status status{.asked = Clock::now()};
   // Every member does this once a second, so bypass run() and the extra statement that it sends.
-  if (shows_use) connection().send_prepared(lock);
+  if (takes_in_use_lock) connection().send_prepared(lock);
   connection().send_prepared(sql);
   const auto results = connection().results();
   status.answered = Clock::now();
-  const bool lacks_parts = connection().sqlstate() == "42P01" || connection().sqlstate() == "42703";
-  if (!results && (!lacks_parts || !connection().is_open())) return connection().failure();
-  const PgRows* const row = results && (*results)[shows_use].size() > 0 ? &(*results)[shows_use] : nullptr;
-  if (results && shows_use) direct_.has_use_lock = !connection().is_pooled();
+  const bool lacks_objects = connection().sqlstate() == "42P01" || connection().sqlstate() == "42703";
+  if (!results && (!lacks_objects || !connection().is_open())) return connection().failure();
+  const PgRows* const row =
+      results && (*results)[takes_in_use_lock].size() > 0 ? &(*results)[takes_in_use_lock] : nullptr;
+  if (results && takes_in_use_lock) direct_.holds_in_use_lock = !connection().is_pooled();
   if (row != nullptr && !only_reads && !row->is_null(0, row->width() - 1)) {
     connection().refuse_standby();
     return connection().failure();
   }
   if (row == nullptr || (!worker_ && (row->text(0, 3) != identity().id || row->number(0, 6) == unfinished))) {
     connection().endpoint().next_generation();  // makes all sessions check the tables again
-    auto there = connect();
-    return there ? Failure{"the tables of the store were missing for a moment"} : std::move(there).error();
+    auto connected = connect();
+    return connected ? Failure{"the tables of the store were missing for a moment"}
+                     : std::move(connected).error();
   }
   if (!worker_)
-    if (auto learned = learn(identity_in(*row, 3), !row->is_null(0, 2)); !learned)
+    if (auto learned = remember(identity_in(*row, 3), !row->is_null(0, 2)); !learned)
       return std::move(learned).error();
 
   status.clock += std::chrono::microseconds(row->number(0, 0));
@@ -389,9 +395,9 @@ std::optional<std::vector<PgRows>> PgSession::run(const std::function<void(PgCon
 
 // The commit doesn't wait for a synchronous standby, because that wait would also block this connection's
 // queries. This is safe: a standby that has received a later change to a key has also received this one.
-Answer<void> PgSession::run_alone(const std::string& sql, const PgParameters& parameters,
-                                  const OnRow& on_row) {
-  if (auto there = connect(); !there) return there;
+Answer<void> PgSession::run_single_statement(const std::string& sql, const PgParameters& parameters,
+                                             const OnRow& on_row) {
+  if (auto connected = connect(); !connected) return connected;
   const std::string locally = "set_config('synchronous_commit', 'local', true)";
   // Citus doesn't allow set_config() in the RETURNING clause of a table that it manages.
   if (is_distributed()) connection().send_prepared("SELECT " + locally);
@@ -419,7 +425,7 @@ void PgSession::begin_block(bool continues) {
   PgConnection& to = connection();
   const std::string lock_wait = "'" + std::to_string(database_->options.lock_wait.count()) + "'";
   to.send_prepared("BEGIN");
-  if (is_indirect()) to.send_prepared("SET LOCAL citus.propagate_set_commands = 'local'");
+  if (is_forwarded_by_citus()) to.send_prepared("SET LOCAL citus.propagate_set_commands = 'local'");
   to.send_prepared("SET LOCAL lock_timeout = " + lock_wait);
   // Without this timeout, a host that vanishes before COMMIT leaves its rows locked until TCP times out.
   if (continues) to.send_prepared("SET LOCAL idle_in_transaction_session_timeout = '10s'");

@@ -37,11 +37,12 @@ class PgDatabase {
     const std::lock_guard lock(mutex_);
     return known_;
   }
-  void learn(Known known) {
+  // Shares what one session has found out with the others.
+  void remember(Known known) {
     const std::lock_guard lock(mutex_);
     known_ = std::move(known);
   }
-  void learn(keys::Generation generation) {
+  void remember(keys::Generation generation) {
     const std::lock_guard lock(mutex_);
     known_.identity.generation = generation;
   }
@@ -49,7 +50,7 @@ class PgDatabase {
   const Options options;
   const std::shared_ptr<PgEndpoint> endpoint;  // of server 0
   // After a schema change has timed out on a lock, only one session at a time may retry it.
-  std::mutex converting;
+  std::mutex schema_change_lock;
 
  private:
   mutable std::mutex mutex_;
@@ -71,7 +72,7 @@ struct PgContents : Contents {
 // The arguments of the advisory lock that shows that the store is in use. Members take it in shared mode, and
 // a backup or restore that needs the store to itself takes it exclusively. The first argument is "ring" in
 // ASCII.
-inline constexpr const char* use_lock = "1919512167, hashtext(current_schema())";
+inline constexpr const char* in_use_lock = "1919512167, hashtext(current_schema())";
 
 class PgSession {
  public:
@@ -83,7 +84,7 @@ class PgSession {
   [[nodiscard]] Answer<void> connect(bool retries_direct = false);
   [[nodiscard]] Answer<Status> status();  // the server's health check
   // Refreshes the generation in identity(). Otherwise only status() notices a new generation.
-  [[nodiscard]] Answer<void> learn_generation();
+  [[nodiscard]] Answer<void> refresh_generation();
 
   [[nodiscard]] PgConnection& connection() { return (detour_ ? *detour_ : direct_).connection; }
   [[nodiscard]] const Schema& schema() const { return *database_->options.schema; }
@@ -92,12 +93,15 @@ class PgSession {
   [[nodiscard]] bool is_distributed() const { return known_.is_distributed; }
   // Whether Citus forwards our statements to other nodes. A statement that spans shards then needs a
   // two-phase commit.
-  [[nodiscard]] bool is_indirect() const { return is_distributed() && (!worker_ || detour_); }
+  [[nodiscard]] bool is_forwarded_by_citus() const { return is_distributed() && (!worker_ || detour_); }
 
   // Returns the start of a WHERE condition that takes an array of slices as $1. It is empty except with
   // Citus, which needs the slices to find the shards.
-  [[nodiscard]] std::string in_slices() const { return shards() == nullptr ? "" : "slice = ANY($1) AND "; }
-  [[nodiscard]] std::string on_conflict(const std::string& column) const {
+  [[nodiscard]] std::string slice_condition() const {
+    return shards() == nullptr ? "" : "slice = ANY($1) AND ";
+  }
+  // Returns the start of an upsert's ON CONFLICT clause for a table with this primary key column.
+  [[nodiscard]] std::string on_conflict_sql(const std::string& column) const {
     const bool has_slice = identity().format == distributed_format;
     return " ON CONFLICT (" + column + (has_slice ? ", slice" : "") + ") DO UPDATE SET ";
   }
@@ -110,27 +114,30 @@ class PgSession {
   // connection().failure()).
   [[nodiscard]] std::optional<std::vector<PgRows>> run(const std::function<void(PgConnection&)>& send);
   // Connects, and runs one statement that ends with a RETURNING clause, without the settings of run().
-  [[nodiscard]] Answer<void> run_alone(const std::string& sql, const PgParameters&, const OnRow&);
+  [[nodiscard]] Answer<void> run_single_statement(const std::string& sql, const PgParameters&, const OnRow&);
   // Both queue the setup for a write, including its lock timeout. Set `searches` if the statement must use
   // indexes, as in run(). Set `continues` if the block's COMMIT will be sent in a later round trip.
   void begin_statement(bool searches);
   void begin_block(bool continues);
 
  private:
+  // A connection, and what has been established on it since it was opened.
   struct Link {
     PgConnection connection;
     bool is_checked = false;  // we have verified that the server holds the expected store
-    bool has_use_lock = false;
+    bool holds_in_use_lock = false;
   };
-  using Check = Answer<void> (PgSession::*)(PgConnection&);
+  // Verifies that a newly opened connection leads to the expected store.
+  using ServerCheck = Answer<void> (PgSession::*)(PgConnection&);
 
-  [[nodiscard]] Answer<void> open(Link&, Check);
+  [[nodiscard]] Answer<void> open_link(Link&, ServerCheck);
   [[nodiscard]] Answer<void> connect_to_worker(bool retries_direct);
   [[nodiscard]] Answer<void> open_detour();
   [[nodiscard]] Answer<void> prepare_tables(PgConnection&);
   [[nodiscard]] Answer<void> check_worker(PgConnection&);
   [[nodiscard]] Answer<void> check_detour(PgConnection&);
-  [[nodiscard]] Answer<void> learn(Identity, bool has_citus);
+  // Records the store's identity and its distribution, for all sessions.
+  [[nodiscard]] Answer<void> remember(Identity, bool has_citus);
 
   const std::shared_ptr<PgDatabase> database_;
   const keys::ServerId server_;

@@ -12,12 +12,12 @@ namespace ringside::store {
 namespace {
 
 constexpr auto longest_statement = std::chrono::hours(24);  // TCP keepalives detect a dead server
-// How long to watch for signs that the store is in use. Within this time a running member requests use_lock
-// (the advisory lock that members share while they use the store), and the server notices that a stopped
-// member is gone.
-constexpr auto use_watch = 2 * limits::store_check + Millis(500);
+// How long to watch for signs that the store is in use. Within this time a running member requests
+// in_use_lock (the advisory lock that members share while they use the store), and the server notices that a
+// stopped member is gone.
+constexpr auto in_use_watch_time = 2 * limits::store_check + Millis(500);
 // We have to poll, because PostgreSQL doesn't tell a lock's holder that another session is waiting for it.
-constexpr Millis use_poll{50};
+constexpr Millis in_use_poll_interval{50};
 
 class PgTables final : public Tables {
  public:
@@ -28,19 +28,19 @@ class PgTables final : public Tables {
   Answer<void> begin() {
     if (!connection_.connect()) return connection_.failure();
     where = connection_.database();
-    auto contents = read_contents(connection_, {.schema = schema_, .is_replaced = use_ == Use::replace});
+    auto contents = read_contents(connection_, {.schema = schema_, .will_be_replaced = use_ == Use::replace});
     if (!contents) return std::move(contents).error();
     has = *contents;
     const auto distributed = contents->has_citus ? is_distributed(connection_) : Answer<bool>(false);
     if (!distributed) return distributed.error();
     is_distributed_ = *distributed;
-    if (auto whole = contents->has_citus ? check_workers(contents->missing) : Answer<void>(); !whole)
-      return whole;
+    if (auto checked = contents->has_citus ? check_workers(contents->missing) : Answer<void>(); !checked)
+      return checked;
     connection_.set_timeout(longest_statement);
-    if (auto begun = begin_transaction(use_watch); !begun) return begun;
+    if (auto begun = begin_transaction(in_use_watch_time); !begun) return begun;
 
     if (has.identity)
-      contents = read_contents(connection_, {.schema = schema_, .is_replaced = use_ == Use::replace});
+      contents = read_contents(connection_, {.schema = schema_, .will_be_replaced = use_ == Use::replace});
     if (!contents) return std::move(contents).error();
     has = *contents;
     missing = std::move(contents->missing);
@@ -51,13 +51,13 @@ class PgTables final : public Tables {
                });
   }
 
-  Answer<void> run(const std::string& sql, const TakeRow& take = {}) override {
-    Answer<void> taken;
+  Answer<void> run(const std::string& sql, const RowHandler& on_row = {}) override {
+    Answer<void> outcome;
     const bool is_done = connection_.scan(sql, [&](const PgRows& rows) {
-      for (int i = 0; taken && i < rows.size(); ++i) taken = take(PgRow(rows, i));
-      return taken.has_value();
+      for (int i = 0; outcome && i < rows.size(); ++i) outcome = on_row(PgRow(rows, i));
+      return outcome.has_value();
     });
-    return is_done || !taken ? taken : connection_.failure();
+    return is_done || !outcome ? outcome : connection_.failure();
   }
 
   Answer<void> insert(const std::string& into, std::span<const Parameter> cells, std::size_t width) override {
@@ -115,7 +115,7 @@ class PgTables final : public Tables {
           "SET LOCAL citus.multi_shard_modify_mode = 'sequential'");  // for change_marker_constraint()
     if (!connection_.results()) return connection_.failure();
     if (use_ != Use::change && !is_snapshot)
-      if (auto taken = take_from_members(watch); !taken) return taken;
+      if (auto outcome = lock_members_out(watch); !outcome) return outcome;
 
     // Lock ringside_state first, because members write to it first.
     for (const TableSchema* each : schema_.tables)
@@ -127,30 +127,30 @@ class PgTables final : public Tables {
     return {};
   }
 
-  // Takes use_lock exclusively. Fails if a member holds the lock or requests it within `watch`. A member
+  // Takes in_use_lock exclusively. Fails if a member holds the lock or requests it within `watch`. A member
   // behind a connection pool never keeps the lock, and only shows up by requesting it. So we watch whenever
   // the database has another connection, or this connection is pooled itself.
-  Answer<void> take_from_members(Millis watch) {
+  Answer<void> lock_members_out(Millis watch) {
     if (!connection_.is_postgres()) return {};
-    if (!connection_.ask(std::string("SELECT pg_advisory_xact_lock(") + use_lock + ")"))
-      return connection_.hit_lock_timeout() ? in_use() : connection_.failure();
+    if (!connection_.ask(std::string("SELECT pg_advisory_xact_lock(") + in_use_lock + ")"))
+      return connection_.hit_lock_timeout() ? in_use_failure() : connection_.failure();
     const PgRows others = connection_.ask(
         "SELECT FROM pg_stat_activity WHERE datname = current_database() AND usesysid IS NOT NULL AND pid <> "
         "pg_backend_pid()");
     if (!others) return connection_.failure();
     const bool is_alone = others.size() == 0 && !connection_.is_pooled();
     for (const Instant end = Clock::now() + watch; !is_alone && Clock::now() < end;) {
-      std::this_thread::sleep_for(use_poll);
+      std::this_thread::sleep_for(in_use_poll_interval);
       const PgRows waiting = connection_.ask(
           "SELECT FROM pg_locks WHERE locktype = 'advisory' AND NOT granted AND pg_backend_pid() = "
           "ANY(pg_blocking_pids(pid))");
       if (!waiting) return connection_.failure();
-      if (waiting.size() > 0) return in_use();
+      if (waiting.size() > 0) return in_use_failure();
     }
     return {};
   }
 
-  [[nodiscard]] Failure in_use() const {
+  [[nodiscard]] Failure in_use_failure() const {
     if (use_ == Use::replace)
       return {where +
               " is in use; stop all its members, and any other copy (see the advisory locks in pg_locks)"};

@@ -16,7 +16,7 @@
 namespace ringside::store {
 namespace {
 
-constexpr std::size_t rows_at_once = 1000;  // most rows per INSERT; PostgreSQL allows 65,535 parameters
+constexpr std::size_t rows_per_insert = 1000;  // most rows per INSERT; PostgreSQL allows 65,535 parameters
 constexpr std::string_view unique_violation = "23505";
 
 // Whether the write can omit its value, because the value is large and already stored.
@@ -47,21 +47,22 @@ class BatchWrite {
              std::vector<keys::Written>& results)
       : session_(session), writes_(writes), keys_(keys), results_(results) {}
 
+  // This and the other write functions return false on error, which the connection then holds.
   bool run(WallTime now) {
     TableChanges state{session_.schema().state};
     const std::size_t width = state.table.insert.width;
     state.cells.reserve(writes_.size() * width);
-    bool fits_one = !session_.is_distributed() && !connection().is_cockroach();
+    bool fits_one_statement = !session_.is_distributed() && !connection().is_cockroach();
     for (std::size_t i = 0; i < writes_.size(); ++i) {
       add_state_cells(session_.schema(), writes_[i], keys_.texts[i], now, state.cells);
       if (omits_value(writes_[i])) {
         state.cells[i * width + state_column::was] = -writes_[i].was.number;
         state.cells[i * width + state_column::value] = Bytes{};
-        omitted_.push_back(keys_.texts[i]);
+        keys_with_omitted_value_.push_back(keys_.texts[i]);
       }
-      if (writes_[i].erases) fits_one = false;
+      if (writes_[i].erases) fits_one_statement = false;
     }
-    if (!fits_one) return write_in_block(state);
+    if (!fits_one_statement) return write_in_block(state);
     PartRows parts(session_.schema());
     for (const keys::Write& write : writes_) parts.add(write);
     if (!parts.statements.empty()) return write_in_block(state);
@@ -75,11 +76,11 @@ class BatchWrite {
   [[nodiscard]] PgConnection& connection() const { return session_.connection(); }
   [[nodiscard]] keys::Generation generation() const { return writes_.front().row.generation; }
 
-  // Returns the end of the upsert for ringside_state. An update resets `was` to 0, so a non-zero `was` in the result means that
-  // a row we expected to exist had to be inserted. A negative `was` in the input signals omits_value().
-  // PostgreSQL then reuses the stored value's TOAST rows without reading them.
-  [[nodiscard]] std::string on_state_conflict() const {
-    std::string sql = session_.on_conflict("key");
+  // Returns the end of the upsert for ringside_state. An update resets `was` to 0, so a non-zero `was` in the
+  // result means that a row we expected to exist had to be inserted. A negative `was` in the input signals
+  // omits_value(). PostgreSQL then reuses the stored value's TOAST rows without reading them.
+  [[nodiscard]] std::string state_conflict_sql() const {
+    std::string sql = session_.on_conflict_sql("key");
     for (const Column& each : session_.schema().state.columns)
       if (each.update != Column::Update::never && each.name != "value")
         sql.append(each.name).append(" = excluded.").append(each.name).append(", ");
@@ -92,12 +93,12 @@ class BatchWrite {
   [[nodiscard]] std::string insert_in_generation(const TableChanges& state, PgParameters& parameters) const {
     parameters.add(generation());
     return "INSERT " + state.table.insert.head + select_arrays(state, parameters) +
-           " WHERE (SELECT generation FROM ringside_store) = $1" + on_state_conflict();
+           " WHERE (SELECT generation FROM ringside_store) = $1" + state_conflict_sql();
   }
 
   // Fills in results_. If a write omitted its value and the store has lost it, queues an UPDATE that restores
   // the value.
-  void take_results(std::span<const PgRows> returned) {
+  void record_results(std::span<const PgRows> returned) {
     boost::unordered_flat_map<std::string_view, std::size_t, TextHash> places(writes_.size());
     for (std::size_t i = 0; i < writes_.size(); ++i) places.emplace(keys_.texts[i], i);
     results_.assign(writes_.size(), {});
@@ -120,7 +121,7 @@ class BatchWrite {
   bool write_in_one_statement(const TableChanges& state, const PartRows& parts) {
     // IS TRUE forces a hashed subplan. As a join, this would be planned for an estimated ten rows and run as
     // a nested loop.
-    const std::string of_stored = " WHERE (key IN (SELECT key FROM stored)) IS TRUE";
+    const std::string only_stored_keys = " WHERE (key IN (SELECT key FROM stored)) IS TRUE";
     const bool removes = removes_rows(parts);
     // The extra parameters are the generation, the keys with omitted values, and each table's removed ids.
     std::size_t most = state.table.insert.width + 2;
@@ -129,12 +130,12 @@ class BatchWrite {
     std::string rows = insert_in_generation(state, parameters);
     // Fail with a division by zero if the store has lost an omitted value. run() then falls back to a
     // transaction block, which can write the value before it commits.
-    if (!omitted_.empty()) {
-      parameters.add(omitted_);
+    if (!keys_with_omitted_value_.empty()) {
+      parameters.add(keys_with_omitted_value_);
       rows += ", 1 / CAST(value IS NOT NULL OR key <> ALL($" + std::to_string(parameters.size()) +
               ") AS integer)";
     }
-    std::string more;
+    std::string further_clauses;
     for (const TableChanges& each : parts.tables) {
       std::string after_removal;
       if (!each.removed_ids.empty()) {
@@ -142,34 +143,39 @@ class BatchWrite {
         for (const keys::RepeatId id : each.removed_ids) ids.push_back(to_string(id));
         parameters.add(ids);
         const std::string number = std::to_string(parameters.size());
-        more += ", removed_" + number + " AS (DELETE FROM " + std::string(each.table.name) + of_stored +
-                " AND id = ANY($" + number + ") RETURNING 1)";
+        further_clauses += ", removed_" + number + " AS (DELETE FROM " + std::string(each.table.name) +
+                           only_stored_keys + " AND id = ANY($" + number + ") RETURNING 1)";
         // A new row may reuse the primary key of a removed one, so the DELETE must run first. The parts of a
         // WITH run in no defined order unless one reads from the other.
         after_removal = " AND (SELECT count(*) FROM removed_" + number + ") >= 0";
       }
       if (each.cells.empty()) continue;
-      more += ", added_" + std::to_string(parameters.size()) + " AS (INSERT " + each.table.insert.head;
-      more += "SELECT * FROM (" + select_arrays(each, parameters) + ") AS new (key)" + of_stored;
-      more += after_removal + each.table.insert.tail + ")";
+      further_clauses +=
+          ", added_" + std::to_string(parameters.size()) + " AS (INSERT " + each.table.insert.head;
+      further_clauses +=
+          "SELECT * FROM (" + select_arrays(each, parameters) + ") AS new (key)" + only_stored_keys;
+      further_clauses += after_removal + each.table.insert.tail + ")";
     }
     session_.begin_statement(removes);
     connection().send_prepared(
-        more.empty() ? rows : "WITH stored AS (" + rows + ")" + more + " SELECT * FROM stored", parameters);
+        further_clauses.empty() ? rows
+                                : "WITH stored AS (" + rows + ")" + further_clauses + " SELECT * FROM stored",
+        parameters);
     const auto returned = connection().results();
-    if (returned) take_results(std::span(*returned).last(1));
+    if (returned) record_results(std::span(*returned).last(1));
     return returned.has_value();
   }
 
   // --- a transaction block
 
   bool write_in_block(const TableChanges& state) {
-    const bool continues = std::ranges::any_of(writes_, changes_other_tables) || !omitted_.empty();
-    const bool checks_mark = session_.shards() != nullptr;  // Citus workers have no ringside_store
+    const bool continues =
+        std::ranges::any_of(writes_, changes_other_tables) || !keys_with_omitted_value_.empty();
+    const bool checks_marker = session_.shards() != nullptr;  // Citus workers have no ringside_store
     session_.begin_block(continues);
     std::size_t statements = 1;
-    if (checks_mark) {
-      statements = send_values(state, on_state_conflict());
+    if (checks_marker) {
+      statements = send_values(state, state_conflict_sql());
       send_marker_check(connection(), session_.identity().id, generation());
     } else {
       PgParameters parameters(state.table.insert.width + 1);
@@ -178,7 +184,7 @@ class BatchWrite {
     if (!continues) connection().send_prepared("COMMIT");
     const auto returned = connection().results();
     if (!returned) return false;
-    take_results(std::span(*returned).last(statements + checks_mark + !continues).first(statements));
+    record_results(std::span(*returned).last(statements + checks_marker + !continues).first(statements));
     return !continues || finish_block();
   }
 
@@ -216,13 +222,13 @@ class BatchWrite {
   }
 
   // Divides rows among statements. Returns the indexes of each statement's rows.
-  std::vector<std::vector<std::size_t>> statements_for(const Numbers& slices) const {
+  std::vector<std::vector<std::size_t>> group_into_statements(const Numbers& slices) const {
     std::vector<std::vector<std::size_t>> statements;
     std::map<int, std::size_t> last;  // the latest statement of each shard
     for (std::size_t i = 0; i < slices.size(); ++i) {
       const auto [at, is_new] =
-          last.try_emplace(session_.is_indirect() ? session_.shard_of(slices[i]) : 0, 0);
-      if (is_new || statements[at->second].size() == rows_at_once) {
+          last.try_emplace(session_.is_forwarded_by_citus() ? session_.shard_of(slices[i]) : 0, 0);
+      if (is_new || statements[at->second].size() == rows_per_insert) {
         at->second = statements.size();
         statements.emplace_back();
       }
@@ -237,7 +243,7 @@ class BatchWrite {
     Numbers slices;
     for (std::size_t row = 0; row < all.size(); ++row)
       slices.push_back(std::get<std::int64_t>(all.row(row)[1]));
-    const auto statements = statements_for(slices);
+    const auto statements = group_into_statements(slices);
     for (const auto& rows : statements) {
       PgParameters parameters(rows.size() * all.table.insert.width);
       std::string sql = "INSERT " + all.table.insert.head + "VALUES (";
@@ -262,23 +268,23 @@ class BatchWrite {
     Numbers slices;
     for (const keys::RepeatId id : changes.removed_ids) slices.push_back(keys::sender_slice(id));
 
-    for (const auto& rows : statements_for(slices)) {
+    for (const auto& rows : group_into_statements(slices)) {
       std::vector<keys::RepeatId> ids;
       for (const std::size_t row : rows) ids.push_back(changes.removed_ids[row]);
       connection().send_prepared("DELETE FROM " + std::string(changes.table.name) + " WHERE " +
-                                     session_.in_slices() + "id = ANY($2)",
-                                 by_ids(ids));
+                                     session_.slice_condition() + "id = ANY($2)",
+                                 id_parameters(ids));
     }
   }
 
   bool erase_responses(const std::string& encoded, std::int64_t slice) {
     const auto parameters = PgParameters::of(Numbers{slice}, encoded, Bytes{keys::erased_response});
-    const std::string unerased = " WHERE " + session_.in_slices() + "key = $2 AND answer <> $3";
+    const std::string unerased = " WHERE " + session_.slice_condition() + "key = $2 AND answer <> $3";
     connection().send("UPDATE ringside_answers SET answer = $3" + unerased, parameters);
     // Checks that no response was missed, because a trigger or a policy can skip rows without an error.
     const PgRows left =
         connection().ask("SELECT 1 FROM ringside_answers" + unerased + " LIMIT 1", parameters);
-    if (left && left.size() > 0) connection().reject(not_erased);
+    if (left && left.size() > 0) connection().reject(erasure_skipped_text);
     return left && left.size() == 0;
   }
 
@@ -286,7 +292,7 @@ class BatchWrite {
   const std::span<const keys::Write> writes_;
   const KeyArrays& keys_;
   std::vector<keys::Written>& results_;
-  std::vector<std::string> omitted_;  // keys whose write omits the value
+  std::vector<std::string> keys_with_omitted_value_;  // keys whose write omits the value
 };
 
 }  // namespace

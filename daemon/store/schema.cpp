@@ -61,14 +61,14 @@ SchemaObject table(const std::string& name, const std::string& columns, const st
   return {name, "CREATE TABLE IF NOT EXISTS " + name + " (" + columns + ")" + options};
 }
 
-SchemaObject index(std::string_view name, std::string_view on_table, std::string_view definition) {
+SchemaObject index_object(std::string_view name, std::string_view on_table, std::string_view definition) {
   std::string sql = "CREATE INDEX IF NOT EXISTS ";
   sql.append(name).append(" ON ").append(on_table).append(" ").append(definition);
   return {std::string(name), std::move(sql)};
 }
 
 // Only SQLite has these tables: one for large values, and one that indexes the stored responses by key.
-std::vector<SchemaObject> objects_of_file() {
+std::vector<SchemaObject> sqlite_only_objects() {
   const auto trigger = [](const std::string& name, const std::string& event) {
     return SchemaObject{name, "CREATE TRIGGER " + name + " AFTER " + event + R"( ON ringside_answers BEGIN
         INSERT INTO ringside_answer_keys VALUES (new.key, substr(new.id, 30), new.expires) ON CONFLICT DO NOTHING; END)"};
@@ -97,9 +97,9 @@ std::vector<SchemaObject> all_objects(const Schema& schema, Dialect dialect) {
     TableSchema each = *declared;
     if (is_file && declared == &schema.answers) each.primary_key.clear();  // ringside_answer_keys replaces it
     objects.push_back({std::string(each.name), each.create_sql(dialect)});
-    for (const Index& own : each.indexes)
-      if (own.engines != (is_file ? Index::In::postgres : Index::In::sqlite))
-        objects.push_back(index(own.name, each.name, own.definition));
+    for (const Index& declared_index : each.indexes)
+      if (declared_index.engines != (is_file ? Index::In::postgres : Index::In::sqlite))
+        objects.push_back(index_object(declared_index.name, each.name, declared_index.definition));
   }
   // One ownership::Presence for each running member (members.cpp). Copies omit this table.
   objects.push_back(
@@ -107,8 +107,8 @@ std::vector<SchemaObject> all_objects(const Schema& schema, Dialect dialect) {
             "id text PRIMARY KEY, cluster text NOT NULL, name text NOT NULL, address text NOT NULL, "
             "role bigint NOT NULL, ring bigint NOT NULL, settled bigint NOT NULL, doubts bigint NOT NULL, "
             "beat bigint NOT NULL"));
-  objects.push_back(index("ringside_members_doubts", "ringside_members", "(doubts) WHERE doubts > 0"));
-  if (is_file) std::ranges::move(objects_of_file(), std::back_inserter(objects));
+  objects.push_back(index_object("ringside_members_doubts", "ringside_members", "(doubts) WHERE doubts > 0"));
+  if (is_file) std::ranges::move(sqlite_only_objects(), std::back_inserter(objects));
 
   // The store's Identity. If several members start at once, the primary key ensures that only one of them
   // inserts the row.
@@ -124,7 +124,7 @@ std::vector<SchemaObject> all_objects(const Schema& schema, Dialect dialect) {
 // Returns the reason why the store must not be used, or "" if it is usable. A dropped data table is an error,
 // because we must never silently replace it with an empty one.
 std::string validation_error(const Contents& has, Dialect dialect, const Expected& expected) {
-  const auto& [schema, app, known_id, is_replaced] = expected;
+  const auto& [schema, app, known_id, will_be_replaced] = expected;
   const std::string restore =
       "; restore a backup, or drop all tables of ringside and restart all members to start with an empty "
       "store";
@@ -140,7 +140,7 @@ std::string validation_error(const Contents& has, Dialect dialect, const Expecte
   if (has.identity->format > distributed_format)
     return has_format + ", and this ringside knows " + std::to_string(distributed_format) +
            "; update this ringside";
-  if (is_replaced) return {};
+  if (will_be_replaced) return {};
   if (!app.empty() && !has.identity->app.empty() && has.identity->app != app)
     return "has the state of the app '" + has.identity->app + "', and this one is '" + app +
            "'; give each app a store of its own (state.store)";
@@ -178,8 +178,8 @@ std::string Schema::table_pattern() const {
 
 Answer<std::vector<std::string>> missing_objects(const Contents& has, Dialect dialect,
                                                  const std::string& where, const Expected& expected) {
-  if (has.identity && has.identity->generation == unfinished && !expected.is_replaced)
-    return unfinished_copy(where);
+  if (has.identity && has.identity->generation == unfinished && !expected.will_be_replaced)
+    return unfinished_copy_failure(where);
   if (const std::string why = validation_error(has, dialect, expected); !why.empty())
     return Failure{where + " " + why, true};
   std::vector<std::string> statements;
@@ -188,11 +188,11 @@ Answer<std::vector<std::string>> missing_objects(const Contents& has, Dialect di
   return statements;
 }
 
-Failure unfinished_copy(const std::string& where) {
+Failure unfinished_copy_failure(const std::string& where) {
   return {where + " is a copy that has not finished; wait for `ringside state copy`, or run it again", true};
 }
 
-Failure without_tables(const std::string& where) {
+Failure no_tables_failure(const std::string& where) {
   return {where + " has no ringside tables; check the file's name and size, or the URL and the search_path",
           true};
 }

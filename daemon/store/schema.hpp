@@ -1,8 +1,8 @@
-// Creates and validates the store's tables, for both engines. Private to store/. See decisions/0089 and 0113 for
-// the reasons behind them.
+// Creates and validates the store's tables, for both engines. Private to store/. See decisions/0089 and 0113
+// for the reasons behind them.
 //
-// schema.cpp declares the core's tables, and each feature declares its own (part_tables.hpp). An SQLite store has
-// two more (sqlite_layout.hpp).
+// schema.cpp declares the core's tables, and each feature declares its own (part_tables.hpp). An SQLite store
+// has two more (sqlite_layout.hpp).
 #pragma once
 
 #include <map>
@@ -17,9 +17,9 @@ namespace ringside::store {
 // The version of the table layout, which each store records in ringside_store. There is one number for
 // ordinary tables and one for tables that Citus distributes, and any change to the tables needs new values
 // for both. A store with any other number is refused (decisions/0100).
-inline constexpr int plain_format = 13;
+inline constexpr int plain_format = 13;  // raise it by two
 // Each primary key also includes the slice (the key's hash range), by which Citus distributes the rows.
-inline constexpr int distributed_format = 14;
+inline constexpr int distributed_format = plain_format + 1;
 
 // A store's generation is normally the time of its last copy or restore. It has this value instead while
 // copy() fills the store for the first time, and keeps it if the copy fails.
@@ -44,25 +44,26 @@ struct Contents {
 // What the caller requires of a store.
 struct Expected {
   const Schema& schema;
-  std::string app{};         // id of the app that must own the store; empty: any
-  std::string id{};          // the store's id when this process last opened it; empty: not opened yet
-  bool is_replaced = false;  // a copy will overwrite the store, so it may be unfinished or lack tables
+  std::string app{};              // id of the app that must own the store; empty: any
+  std::string id{};               // the store's id when this process last opened it; empty: not opened yet
+  bool will_be_replaced = false;  // a copy will overwrite the store, so it may be unfinished or lack tables
 };
 
 // Returns the statements that create the missing tables, indexes and triggers, but not the row of
 // ringside_store. Fails if this member must not use the store. `where` names the store in error messages.
 //
 // Once that row exists, only indexes, ringside_answer_keys with its triggers, and ringside_members may be
-// missing, unless Expected::is_replaced is set.
+// missing, unless Expected::will_be_replaced is set.
 [[nodiscard]] Answer<std::vector<std::string>> missing_objects(const Contents&, Dialect,
                                                                const std::string& where, const Expected&);
 
-[[nodiscard]] Failure unfinished_copy(const std::string& where);
-[[nodiscard]] Failure without_tables(const std::string& where);
+// The errors for a store that a copy is still filling, and for one that has no tables.
+[[nodiscard]] Failure unfinished_copy_failure(const std::string& where);
+[[nodiscard]] Failure no_tables_failure(const std::string& where);
 
 // Whether `app` should become the store's owner, because the store has none. That happens if it was created
 // without an app, for example by `ringside state check --write`.
-[[nodiscard]] inline bool is_unclaimed(const Contents& has, const std::string& app) {
+[[nodiscard]] inline bool needs_owner_app(const Contents& has, const std::string& app) {
   return has.identity && has.identity->app.empty() && !app.empty();
 }
 

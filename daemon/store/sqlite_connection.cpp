@@ -61,8 +61,8 @@ void SqliteConnection::close() {
   db_.reset();
 }
 
-// The mode 0660 lets a group of users share the file. O_EXCL avoids opening an existing file, because close() would
-// release this process's SQLite locks on it (POSIX.1-2017, fcntl).
+// The mode 0660 lets a group of users share the file. O_EXCL avoids opening an existing file, because close()
+// would release this process's SQLite locks on it (POSIX.1-2017, fcntl).
 Answer<void> SqliteConnection::open_for_writing(const std::string& file) {
   const int fd = ::open(file.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0660);
   if (fd >= 0) ::close(fd);
@@ -80,7 +80,7 @@ bool SqliteConnection::begin_reading(const std::string& parameters, const char* 
 // database. So we read it without them and without locks, and check_snapshot() detects whether a writer
 // arrived in the meantime.
 Answer<void> SqliteConnection::open_for_reading() {
-  if (auto there = check_library(); !there) return there;
+  if (auto available = check_library(); !available) return available;
   std::error_code error;
   const std::string real = std::filesystem::canonical(path_, error);  // the log is next to a symlink's target
   if (error) return Failure{"the file " + path_ + " cannot be read: " + error.message(), true};
@@ -88,32 +88,32 @@ Answer<void> SqliteConnection::open_for_reading() {
     return Failure{"the file " + path_ + " cannot be read: " + std::strerror(errno), true};
   const FileState state = state_of(real);
   if (inode_of(real + "-wal") == 0 && inode_of(real + "-journal") == 0) {
-    unlocked_ = state;
+    state_before_unlocked_read_ = state;
     if (!begin_reading("?immutable=1", "")) return failure();
   } else if (!begin_reading("", "")) {
     if (sqlite()->sqlite3_errcode(db()) != SQLITE_CANTOPEN || inode_of(real + "-shm") != 0) return failure();
-    unlocked_ = state;
+    state_before_unlocked_read_ = state;
     // The log exists but its index (-shm) doesn't. These settings make SQLite build the index in memory.
     if (!begin_reading("?vfs=unix-none", "PRAGMA locking_mode=EXCLUSIVE")) return failure();
   }
   // Check for a truncated file. SQLite notices missing pages, but silently pads a partial last page with
   // zeros.
-  bool is_cut = false;
+  bool is_truncated = false;
   if (!execute(compile("PRAGMA page_size"), {},
-               [&](const ResultRow& row) { is_cut = state.size % row.number(0) != 0; }))
+               [&](const ResultRow& row) { is_truncated = state.size % row.number(0) != 0; }))
     return failure();
-  if (is_cut && unlocked_) return damaged();
+  if (is_truncated && state_before_unlocked_read_) return damaged_file_failure();
   // Reading a damaged page can return a row of nulls instead of an error, so check all pages first.
   std::string verdict;
   if (!execute(compile("PRAGMA quick_check(1)"), {}, [&](const ResultRow& row) { verdict = row.text(0); }))
     return failure();
   if (verdict == "ok") return {};
   const auto unchanged = check_snapshot();
-  return unchanged ? damaged() : unchanged;
+  return unchanged ? damaged_file_failure() : unchanged;
 }
 
 Answer<void> SqliteConnection::check_snapshot() const {
-  if (!unlocked_ || *unlocked_ == state_of(path_)) return {};
+  if (!state_before_unlocked_read_ || *state_before_unlocked_read_ == state_of(path_)) return {};
   return Failure{"the file " + path_ +
                  " was not in use, and then changed while it was read; run the command again"};
 }
@@ -128,7 +128,7 @@ Statement SqliteConnection::compile(const char* sql) const {
   return Statement(made);
 }
 
-const Statement& SqliteConnection::cached(std::string_view sql) {
+const Statement& SqliteConnection::cached_statement(std::string_view sql) {
   auto found = statements_.find(sql);
   if (found == statements_.end()) found = statements_.emplace(sql, nullptr).first;
   if (!found->second) found->second = compile(found->first.c_str());
@@ -139,12 +139,12 @@ Answer<SqliteConnection::ContentsAndMissing> SqliteConnection::read_contents(con
   Contents has;
   const auto add = [&](const ResultRow& row) { has.objects.emplace(row.text(0)); };
   if (!execute(compile("SELECT name FROM sqlite_master"), {}, add)) return failure();
-  const auto identify = [&](const ResultRow& row) {
+  const auto read_identity = [&](const ResultRow& row) {
     has.identity = {std::string(row.text(0)), row.number(1), std::string(row.text(2)), row.number(3)};
   };
   // Other formats may lack the generation column.
   const char* const sql = "SELECT *, 0 FROM ringside_store LIMIT 1";
-  if (has.objects.contains("ringside_store") && !execute(compile(sql), {}, identify)) return failure();
+  if (has.objects.contains("ringside_store") && !execute(compile(sql), {}, read_identity)) return failure();
   auto missing = missing_objects(has, Dialect::sqlite, path_, expected);
   // If we refuse the store, we must leave it untouched. By default, closing the last connection would
   // checkpoint a log that a crash left behind.
@@ -160,7 +160,7 @@ Failure SqliteConnection::failure() const {
   const int code = sqlite()->sqlite3_extended_errcode(db());
   // Only a copy writes with a rollback journal, and a read-only connection can't roll a leftover journal
   // back.
-  if (code == SQLITE_READONLY_ROLLBACK) return unfinished_copy(path_);
+  if (code == SQLITE_READONLY_ROLLBACK) return unfinished_copy_failure(path_);
   const std::string why = "the file " + path_ + ": " + sqlite()->sqlite3_errmsg(db());
   switch (code & 0xff) {
     case SQLITE_FULL: return {why + "; free some space on its disk"};
@@ -173,11 +173,11 @@ Failure SqliteConnection::failure() const {
   }
 }
 
-Failure SqliteConnection::damaged() const {
+Failure SqliteConnection::damaged_file_failure() const {
   return {"the file " + path_ + " is damaged; " + std::string(restore_remedy), true};
 }
 
-Failure SqliteConnection::locked_out() const {
+Failure SqliteConnection::lock_timeout_failure() const {
   return {path_ + "-lock could not be locked within " + print_duration(lock_timeout) +
           "; the process holding the lock (see lslocks) is stopped, or is waiting for a slow disk or for "
           "another program"};

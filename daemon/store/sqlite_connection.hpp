@@ -38,20 +38,22 @@ class SqliteConnection {
   void close();
 
   [[nodiscard]] sqlite3* db() const { return db_.get(); }
-  bool run(const char* sql) const;                         // false on error
-  [[nodiscard]] Statement compile(const char* sql) const;  // null on error
-  const Statement& cached(std::string_view sql);           // compiles the statement on first use
+  bool run(const char* sql) const;                          // false on error
+  [[nodiscard]] Statement compile(const char* sql) const;   // null on error
+  const Statement& cached_statement(std::string_view sql);  // compiles the statement on first use
   // Reads the store's identity and its list of tables and indexes. Fails if this member must not use the
   // store.
   [[nodiscard]] Answer<ContentsAndMissing> read_contents(const Expected&) const;
 
-  [[nodiscard]] Failure failure() const;     // the error of the last SQLite call
-  [[nodiscard]] Failure locked_out() const;  // the error for a write that timed out waiting for a lock
+  [[nodiscard]] Failure failure() const;  // the error of the last SQLite call
+  [[nodiscard]] Failure lock_timeout_failure()
+      const;  // the error for a write that timed out waiting for a lock
 
   const std::string path_;
 
  private:
-  [[nodiscard]] Failure damaged() const;
+  [[nodiscard]] Failure damaged_file_failure() const;
+  // These two return false on error. `parameters` is the URI's query, and `setting` is a PRAGMA to run first.
   bool open(const std::string& name, int flags);
   bool begin_reading(const std::string& parameters, const char* setting);
 
@@ -65,7 +67,7 @@ class SqliteConnection {
   // Declared after db_, so that the statements are finalized before the database is closed.
   std::map<std::string, Statement, ByLength> statements_;
   // Set only if the file is read without locks: its size and modification time before the first read.
-  std::optional<FileState> unlocked_;
+  std::optional<FileState> state_before_unlocked_read_;
 };
 
 }  // namespace ringside::store

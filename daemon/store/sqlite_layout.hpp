@@ -16,7 +16,7 @@ namespace ringside::store {
 inline const std::string large_value_placeholder = "see ringside_values";
 
 // Returns SQL that evaluates an expression on a key's `value`, in whichever of the two tables it is stored.
-inline std::string of_value_in_file(const std::string& expression) {
+inline std::string value_sql_in_file(const std::string& expression) {
   return "iif(typeof(value) = 'text' AND value = '" + large_value_placeholder + "', (SELECT " + expression +
          " FROM ringside_values WHERE key = ringside_state.key), " + expression + ")";
 }
@@ -36,7 +36,7 @@ inline const std::string delete_unused_values =
 
 // Matches an entry with its response. An entry stores only the last characters of the id (`tag`), so that
 // many entries fit in a page.
-inline const std::string is_of_entry =
+inline const std::string response_matches_entry =
     "response.expires = entry.expires AND substr(response.id, 30) = +entry.tag AND response.key = entry.key";
 // Forces the index. Otherwise, after an ANALYZE of a nearly empty file, SQLite would scan all responses for
 // each entry.
@@ -45,13 +45,13 @@ inline const std::string response_by_time =
 // A FROM clause that joins each entry with its response. The columns of `response` are null if the response
 // was deleted.
 inline const std::string answers_by_key =
-    "ringside_answer_keys AS entry LEFT JOIN " + response_by_time + " ON " + is_of_entry;
+    "ringside_answer_keys AS entry LEFT JOIN " + response_by_time + " ON " + response_matches_entry;
 // A FROM and WHERE clause for the existing responses of the key ?1. CROSS JOIN fixes the join order.
 inline const std::string answers_of_key = "ringside_answer_keys AS entry CROSS JOIN " + response_by_time +
-                                          " WHERE " + is_of_entry + " AND entry.key = ?1";
+                                          " WHERE " + response_matches_entry + " AND entry.key = ?1";
 
 inline const std::string delete_unused_entries =
     "DELETE FROM ringside_answer_keys AS entry WHERE NOT EXISTS (SELECT 1 FROM " + response_by_time +
-    " WHERE " + is_of_entry + ")";
+    " WHERE " + response_matches_entry + ")";
 
 }  // namespace ringside::store

@@ -9,10 +9,10 @@ namespace ringside::store {
 struct CloseDb {
   void operator()(sqlite3* db) const { sqlite()->sqlite3_close_v2(db); }
 };
-struct Finalize {
+struct FinalizeStatement {
   void operator()(sqlite3_stmt* statement) const { sqlite()->sqlite3_finalize(statement); }
 };
-using Statement = std::unique_ptr<sqlite3_stmt, Finalize>;
+using Statement = std::unique_ptr<sqlite3_stmt, FinalizeStatement>;
 
 // The current row of a statement.
 class SqliteRow final : public ResultRow {
@@ -34,14 +34,14 @@ class SqliteRow final : public ResultRow {
   sqlite3_stmt* statement_;
 };
 
-inline void bind_parameter(const Sqlite& library, sqlite3_stmt* to, int place, const Parameter& value) {
+inline void bind_parameter(const Sqlite& library, sqlite3_stmt* to, int position, const Parameter& value) {
   if (const auto* text = std::get_if<std::string_view>(&value))
-    library.sqlite3_bind_text(to, place, text->data(), static_cast<int>(text->size()), SQLITE_STATIC);
+    library.sqlite3_bind_text(to, position, text->data(), static_cast<int>(text->size()), SQLITE_STATIC);
   else if (const auto* bytes = std::get_if<Bytes>(&value))
-    library.sqlite3_bind_blob(to, place, bytes->view.data(), static_cast<int>(bytes->view.size()),
+    library.sqlite3_bind_blob(to, position, bytes->view.data(), static_cast<int>(bytes->view.size()),
                               SQLITE_STATIC);
   else
-    library.sqlite3_bind_int64(to, place, std::get<std::int64_t>(value));
+    library.sqlite3_bind_int64(to, position, std::get<std::int64_t>(value));
 }
 
 // Runs a statement to its end. Returns false on error, or if the statement is null.
@@ -49,8 +49,8 @@ template <class Parameters = std::initializer_list<Parameter>>
 bool execute(const Statement& statement, const Parameters& parameters = {}, const OnRow& on_row = {}) {
   if (!statement) return false;
   const Sqlite& library = *sqlite();
-  int place = 0;
-  for (const Parameter& value : parameters) bind_parameter(library, statement.get(), ++place, value);
+  int position = 0;
+  for (const Parameter& value : parameters) bind_parameter(library, statement.get(), ++position, value);
   int step = 0;
   while ((step = library.sqlite3_step(statement.get())) == SQLITE_ROW) on_row(SqliteRow(statement.get()));
   library.sqlite3_reset(statement.get());

@@ -34,7 +34,7 @@ std::string update_sql(const TableSchema& state, bool sets_summaries) {
          joined(conditions, " AND ");
 }
 
-std::string insert_one(const InsertSql& insert) {
+std::string single_row_insert_sql(const InsertSql& insert) {
   std::string sql = "INSERT OR FAIL " + insert.head + "VALUES (?";
   for (std::size_t column = 1; column < insert.width; ++column) sql += ", ?";
   return sql + ")" + insert.tail;
@@ -44,12 +44,13 @@ std::string insert_one(const InsertSql& insert) {
 
 SqliteWriter::SqliteWriter(std::string path, const Schema& schema)
     : SqliteConnection(std::move(path)),
-      tables_(schema),
+      table_schemas_(schema),
       updates_{update_sql(schema.state, false), update_sql(schema.state, true)},
-      upsert_(insert_one(schema.state.insert) + " WHERE " + has_expected_version) {}
+      upsert_(single_row_insert_sql(schema.state.insert) + " WHERE " + has_expected_version) {}
 
 bool SqliteWriter::changes_indexed_summary(const keys::Write& write) const {
-  return write.had != write.row.parts && std::ranges::any_of(tables_.parts, [&](const PartTables* each) {
+  return write.had != write.row.parts &&
+         std::ranges::any_of(table_schemas_.parts, [&](const PartTables* each) {
            return !each->summary.indexes.empty() &&
                   write.had.find(each->part) != write.row.parts.find(each->part);
          });
@@ -61,16 +62,17 @@ bool SqliteWriter::write_row(const keys::Write& write, const std::string& key, W
   const bool is_new = write.was == keys::Version{};
   const bool is_large = write.row.value && write.row.value->bytes().size() > limits::large_value_bytes;
   cells_.clear();
-  add_state_cells(tables_, write, key, now, cells_);
+  add_state_cells(table_schemas_, write, key, now, cells_);
   if (is_large) cells_[state_column::value] = large_value_placeholder;
 
-  if (!is_new && !execute(cached(updates_[changes_indexed_summary(write)]), cells_)) return false;
+  if (!is_new && !execute(cached_statement(updates_[changes_indexed_summary(write)]), cells_)) return false;
   if (is_new || sqlite()->sqlite3_changes(db()) == 0) {
     sqlite()->sqlite3_set_last_insert_rowid(db(), 0);  // an update leaves it at 0
-    if (!execute(cached(upsert_), cells_)) return false;
+    if (!execute(cached_statement(upsert_), cells_)) return false;
     if (sqlite()->sqlite3_changes(db()) == 0) return true;
     result.was_missing = !is_new && sqlite()->sqlite3_last_insert_rowid(db()) != 0;
-    if (!is_large && !execute(cached("DELETE FROM ringside_values WHERE key = ?1"), {key})) return false;
+    if (!is_large && !execute(cached_statement("DELETE FROM ringside_values WHERE key = ?1"), {key}))
+      return false;
   }
   result.stored = true;
   return !is_large || write_large_value(write, key);
@@ -78,13 +80,14 @@ bool SqliteWriter::write_row(const keys::Write& write, const std::string& key, W
 
 bool SqliteWriter::write_large_value(const keys::Write& write, const std::string& key) {
   const std::int64_t version = write.row.value_version.number;
-  bool is_there = false;
-  if (keeps_value(write) && !execute(cached("SELECT 1 FROM ringside_values WHERE key = ?1 AND version = ?2"),
-                                     {key, version}, [&](const ResultRow&) { is_there = true; }))
+  bool is_stored = false;
+  if (keeps_value(write) &&
+      !execute(cached_statement("SELECT 1 FROM ringside_values WHERE key = ?1 AND version = ?2"),
+               {key, version}, [&](const ResultRow&) { is_stored = true; }))
     return false;
-  return is_there || execute(cached(R"(INSERT INTO ringside_values VALUES (?1, ?2, ?3)
+  return is_stored || execute(cached_statement(R"(INSERT INTO ringside_values VALUES (?1, ?2, ?3)
                                          ON CONFLICT (key) DO UPDATE SET version = ?2, value = ?3)"),
-                             {key, version, Bytes{write.row.value->bytes()}});
+                              {key, version, Bytes{write.row.value->bytes()}});
 }
 
 bool SqliteWriter::write_parts(const PartRows& parts) {
@@ -94,16 +97,17 @@ bool SqliteWriter::write_parts(const PartRows& parts) {
 
 bool SqliteWriter::write_changes(const TableChanges& changes) {
   if (!changes.removed_ids.empty()) {
-    const Statement& remove = cached("DELETE FROM " + std::string(changes.table.name) + " WHERE id = ?1");
+    const Statement& remove =
+        cached_statement("DELETE FROM " + std::string(changes.table.name) + " WHERE id = ?1");
     for (const keys::RepeatId id : changes.removed_ids)
       if (!execute(remove, {to_string(id)})) return false;
   }
   const std::string& update = changes.table.quick_update;
   const Statement* insert = nullptr;
   for (std::size_t row = 0; row < changes.size(); ++row) {
-    if (!update.empty() && !execute(cached(update), changes.row(row))) return false;
+    if (!update.empty() && !execute(cached_statement(update), changes.row(row))) return false;
     if (!update.empty() && sqlite()->sqlite3_changes(db()) > 0) continue;
-    if (insert == nullptr) insert = &cached(insert_one(changes.table.insert));
+    if (insert == nullptr) insert = &cached_statement(single_row_insert_sql(changes.table.insert));
     if (!execute(*insert, changes.row(row))) return false;
   }
   return true;
@@ -111,7 +115,7 @@ bool SqliteWriter::write_changes(const TableChanges& changes) {
 
 bool SqliteWriter::execute_all(std::span<const SqlCall> calls) {
   return std::ranges::all_of(
-      calls, [this](const SqlCall& each) { return execute(cached(each.sql), each.parameters); });
+      calls, [this](const SqlCall& each) { return execute(cached_statement(each.sql), each.parameters); });
 }
 
 }  // namespace ringside::store

@@ -23,7 +23,7 @@ class SqliteWriter : protected SqliteConnection {
   [[nodiscard]] bool write_changes(const TableChanges&);
   [[nodiscard]] bool changes_indexed_summary(const keys::Write&) const;
 
-  const Schema& tables_;
+  const Schema& table_schemas_;
   // The statements for ringside_state, which all take the same parameters. The first update leaves the
   // indexed summaries (the columns that features add to ringside_state) alone, and the second sets them.
   const std::array<std::string, 2> updates_;

@@ -27,12 +27,12 @@ FoundRow row_of(const Schema& schema, const ResultRow& row) {
                   .expires = row.time(at::expires),
                   .alarm = row.time(at::alarm),
                   .value_version = {row.number(at::value_version)}}};
-  keys::Row& own = found.row;
-  if (!row.is_null(at::value)) own.value = keys::Value::make(row.text(at::value), row.text(at::type));
+  keys::Row& key_row = found.row;
+  if (!row.is_null(at::value)) key_row.value = keys::Value::make(row.text(at::value), row.text(at::type));
   // Another program may have inserted a value without its version.
-  if (own.value && own.value_version == keys::Version()) own.value_version = own.version;
-  if (!row.is_null(at::alarm_trace)) own.alarm_trace = keys::Value::make(row.text(at::alarm_trace));
-  if (!row.is_null(at::calls)) own.calls = keys::Value::make(row.text(at::calls));
+  if (key_row.value && key_row.value_version == keys::Version()) key_row.value_version = key_row.version;
+  if (!row.is_null(at::alarm_trace)) key_row.alarm_trace = keys::Value::make(row.text(at::alarm_trace));
+  if (!row.is_null(at::calls)) key_row.calls = keys::Value::make(row.text(at::calls));
   for (int i = 0; i < std::ssize(schema.parts); ++i)
     if (row.number(at::first_summary + i) > 0) found.has_parts |= std::uint64_t{1} << i;
   return found;
@@ -51,8 +51,8 @@ void add_alarm(keys::AlarmPage& page, const ResultRow& row, int most) {
     page.last = {static_cast<ring::Slice>(row.number(0)), page.alarms.back()};
 }
 
-Answer<std::vector<keys::Row>> SqlStore::add_parts(std::span<const std::string_view> names,
-                                                   std::vector<FoundRow> found) {
+Answer<std::vector<keys::Row>> SqlStore::load_parts(std::span<const std::string_view> names,
+                                                    std::vector<FoundRow> found) {
   for (std::size_t feature = 0; feature < schema_.parts.size(); ++feature) {
     WantedParts wanted;
     std::vector<keys::Row*> owners;
@@ -78,55 +78,56 @@ Answer<std::set<keys::RepeatId>> SqlStore::undelivered(std::span<const keys::Rep
   std::set<keys::RepeatId> all;
   if (ids.empty()) return all;
   for (const PartTables* tables : schema_.parts) {
-    auto its = tables->undelivered(*this, ids);
-    if (!its) return its;
-    all.merge(*its);
+    auto of_feature = tables->undelivered(*this, ids);
+    if (!of_feature) return of_feature;
+    all.merge(*of_feature);
   }
   return all;
 }
 
 // A receipt is only deleted after its sender has dropped the delivery. So if we find no receipt and then find
-// that the sender still has it, it has not taken effect yet. If it is gone too, this is a duplicate delivery by a
-// former owner of the sending key, and we make up a receipt for it.
+// that the sender still has it, it has not taken effect yet. If it is gone too, this is a duplicate delivery
+// by a former owner of the sending key, and we make up a receipt for it.
 Answer<std::vector<keys::StoredResponsePtr>> SqlStore::answers(std::span<const keys::WantedResponse> wanted,
                                                                WallTime now) {
-  std::map<keys::RepeatId, keys::StoredResponsePtr> there;
-  auto done = select_answers(wanted, [&there](const ResultRow& row) {
+  std::map<keys::RepeatId, keys::StoredResponsePtr> responses_by_id;
+  auto done = select_answers(wanted, [&responses_by_id](const ResultRow& row) {
     const auto id = keys::parse_repeat_id(row.text(0)).value_or(keys::RepeatId{});
-    if (there[id] && there[id]->expires > row.time(2))
+    if (responses_by_id[id] && responses_by_id[id]->expires > row.time(2))
       return;  // this response expired, and its id was reused
-    there[id] = std::make_shared<const keys::StoredResponse>(
+    responses_by_id[id] = std::make_shared<const keys::StoredResponse>(
         keys::StoredResponse{id, std::string(row.text(1)), row.time(2)});
   });
   if (!done) return std::move(done).error();
-  std::vector<keys::RepeatId> late;
+  std::vector<keys::RepeatId> late_receipts;
   for (const auto& each : wanted)
-    if (each.is_receipt && !there[each.id] && keys::is_late(each.id, now)) late.push_back(each.id);
-  const auto stored = undelivered(late);
+    if (each.is_receipt && !responses_by_id[each.id] && keys::is_late(each.id, now))
+      late_receipts.push_back(each.id);
+  const auto stored = undelivered(late_receipts);
   if (!stored) return stored.error();
-  for (const keys::RepeatId id : late)
-    if (!stored->contains(id)) there[id] = keys::receipt_of(id, now);
+  for (const keys::RepeatId id : late_receipts)
+    if (!stored->contains(id)) responses_by_id[id] = keys::receipt_of(id, now);
 
   std::vector<keys::StoredResponsePtr> found;
   for (const auto& each : wanted) {
-    const auto& answer = there[each.id];
+    const auto& answer = responses_by_id[each.id];
     found.push_back(answer && (each.is_receipt || answer->expires > now) ? answer : nullptr);
   }
   return found;
 }
 
-Written not_written(const Failure& failure) {
+Written unwritten_result(const Failure& failure) {
   return {.obstacle = failure.obstacle, .cause = failure.text};
 }
 
 Answer<std::vector<Written>> SqlStore::write_bisecting(std::span<const keys::Write> writes, WallTime now) {
-  const auto is_like_first = [writes](const keys::Write& each) {
+  const auto has_first_generation = [writes](const keys::Write& each) {
     return each.row.generation == writes.front().row.generation;
   };
-  if (std::ranges::all_of(writes, is_like_first)) {
-    auto all = write_together(writes, now);
+  if (std::ranges::all_of(writes, has_first_generation)) {
+    auto all = write_in_one_transaction(writes, now);
     if (all || all.error().obstacle == Obstacle::none) return all;
-    if (writes.size() == 1) return std::vector{not_written(all.error())};
+    if (writes.size() == 1) return std::vector{unwritten_result(all.error())};
   }
   auto first = write_bisecting(writes.first(writes.size() / 2), now);
   if (!first) return first;
@@ -136,7 +137,7 @@ Answer<std::vector<Written>> SqlStore::write_bisecting(std::span<const keys::Wri
   return first;
 }
 
-Answer<std::vector<Written>> SqlStore::read_unwritten(std::span<const std::string_view> keys) {
+Answer<std::vector<Written>> SqlStore::read_unwritten_rows(std::span<const std::string_view> keys) {
   auto rows = read(keys);
   if (!rows) return std::move(rows).error();
   std::vector<Written> results;
@@ -152,7 +153,7 @@ Answer<std::vector<Written>> SqlStore::write(std::span<const keys::Write> writes
   for (std::size_t i = 0; i < writes.size(); ++i)
     if (!(*results)[i].stored) unwritten.push_back(writes[i].key);
   if (unwritten.empty()) return results;
-  auto rows = read_unwritten(unwritten);
+  auto rows = read_unwritten_rows(unwritten);
   if (!rows) return std::move(rows).error();
   auto row = rows->begin();
   for (std::size_t i = 0; i < writes.size(); ++i) {

@@ -134,6 +134,7 @@ class Password {
   void set(std::string text);  // if empty, libpq looks up the password itself
   // Returns the passwords to try, in order: the current one, then the last one that worked if that differs.
   [[nodiscard]] std::vector<std::string> candidates() const;
+  // Records that a login with this password has worked.
   void note_success(const std::string& text);
   // Returns true if the caller should log in just to test the current password. That is due as soon as the
   // password changes, and then periodically until it works.

@@ -10,14 +10,14 @@ namespace ringside::store {
 namespace {
 
 constexpr Millis sweep_step_time{50};
-constexpr std::size_t swept_of_feature = 100;  // per page; each row may need its own statements
-constexpr std::size_t swept_answers = 4000;    // per page; the rows are stored contiguously
+constexpr std::size_t feature_page_rows = 100;  // per page; each row may need its own statements
+constexpr std::size_t answer_page_rows = 4000;  // per page; the rows are stored contiguously
 
 // Rechecks the expiry, because another transaction may have renewed a row since its page was read. The `+ 0`
 // stops the planner from using the index on `expires`, which would make it read all expired rows.
 const std::string still_expired = "expires + 0 BETWEEN 1 AND $2 AND ";
 
-std::string expires_after(Millis time) {
+std::string set_expiry_sql(Millis time) {
   return "expires = $2 + " + std::to_string(time.count());
 }
 
@@ -63,9 +63,10 @@ Answer<void> Sweep::step(WallTime now) {
 // identifies the row. The next page starts at the last row's expiry time, because more rows may share that
 // time. If the same page comes back twice, the database isn't letting us remove its rows, so we skip that
 // time.
-Answer<void> Sweep::read(Cursor& cursor, const std::string& select, WallTime before, const OnRow& on_row) {
-  const std::size_t rows = cursor.table == Table::of_feature ? swept_of_feature
-                           : cursor.table == Table::answers  ? swept_answers
+Answer<void> Sweep::read_expired_page(Cursor& cursor, const std::string& select, WallTime before,
+                                      const OnRow& on_row) {
+  const std::size_t rows = cursor.table == Table::of_feature ? feature_page_rows
+                           : cursor.table == Table::answers  ? answer_page_rows
                                                              : page_rows_;
   const std::string page =
       "expires >= $2 AND expires < $3 AND expires > 0 ORDER BY expires LIMIT " + std::to_string(rows);
@@ -82,18 +83,19 @@ Answer<void> Sweep::read(Cursor& cursor, const std::string& select, WallTime bef
   return done;
 }
 
-Answer<void> Sweep::modify(const Cursor& cursor, const ShardSql& sql, WallTime before, const RowNames& rows) {
+Answer<void> Sweep::modify_expired_rows(const Cursor& cursor, const ShardSql& sql, WallTime before,
+                                        const RowIdentifiers& rows) {
   if (rows.empty()) return {};
-  return store_.modify_each(cursor.shard, {sql.head, still_expired + sql.rest}, before, rows);
+  return store_.modify_named_rows(cursor.shard, {sql.head, still_expired + sql.rest}, before, rows);
 }
 
 // A row that still has an alarm or parts only loses its value, and is revisited after a
 // day.
 Answer<void> Sweep::sweep_state(Cursor& cursor, WallTime now) {
   const WallTime before = now - keys::tombstone_time;
-  RowNames kept, removed;
+  RowIdentifiers kept, removed;
   const Schema& schema = store_.schema_;
-  const auto sort_row = [&](const ResultRow& row) {
+  const auto classify_row = [&](const ResultRow& row) {
     bool is_needed = row.number(2) != 0;
     int column = 3;
     for (const PartTables* each : schema.parts) {
@@ -103,53 +105,55 @@ Answer<void> Sweep::sweep_state(Cursor& cursor, WallTime now) {
     }
     (is_needed ? kept : removed).push_back({std::string(row.text(1))});
   };
-  auto done = read(cursor, "SELECT expires, key, alarm" + schema.summary_columns + " FROM ringside_state",
-                   before, sort_row);
+  auto done = read_expired_page(
+      cursor, "SELECT expires, key, alarm" + schema.summary_columns + " FROM ringside_state", before,
+      classify_row);
   if (!done) return done;
 
   std::string without_parts = "alarm = 0 AND ";
   for (const PartTables* each : schema.parts)
     without_parts.append(each->summary.column).append(each->summary.is_expiry ? " < $2 AND " : " = 0 AND ");
-  done = modify(cursor, {"DELETE FROM ringside_state", without_parts}, before, removed);
+  done = modify_expired_rows(cursor, {"DELETE FROM ringside_state", without_parts}, before, removed);
   if (!done && done.error().obstacle == keys::Obstacle::none) return done;
   // If the delete was rejected, for example by a foreign key, clear the values instead.
   if (!done) kept.insert(kept.end(), removed.begin(), removed.end());
   const std::string clear =
-      "UPDATE ringside_state SET value = NULL, type = '', " + expires_after(keys::tombstone_time);
-  const auto cleared = modify(cursor, {clear, ""}, before, kept);
+      "UPDATE ringside_state SET value = NULL, type = '', " + set_expiry_sql(keys::tombstone_time);
+  const auto cleared = modify_expired_rows(cursor, {clear, ""}, before, kept);
   return cleared ? done : cleared;
 }
 
 // A receipt must be kept for as long as its sender has the delivery. That takes a separate query: Citus
 // cannot join the two tables, because a receipt is stored with the receiving key, possibly on another worker.
 Answer<void> Sweep::sweep_answers(Cursor& cursor, WallTime now) {
-  RowNames expired, kept, removed;
+  RowIdentifiers expired, kept, removed;
   std::vector<keys::RepeatId> receipts;
-  auto done =
-      read(cursor,
-           "SELECT expires, id, key, CAST(length(answer) AS bigint), " + store_.row_place() +
-               " FROM ringside_answers",
-           now, [&](const ResultRow& row) {
-             const bool is_empty = row.number(3) == std::ssize(keys::erased_response);
-             const auto id = is_empty ? keys::parse_repeat_id(row.text(1)) : std::nullopt;
-             if (id) receipts.push_back(*id);
-             (id ? expired : removed)
-                 .push_back({std::string(row.text(2)), std::string(row.text(1)), std::string(row.text(4))});
-           });
+  auto done = read_expired_page(
+      cursor,
+      "SELECT expires, id, key, CAST(length(answer) AS bigint), " + store_.row_location_sql() +
+          " FROM ringside_answers",
+      now, [&](const ResultRow& row) {
+        const bool is_empty = row.number(3) == std::ssize(keys::erased_response);
+        const auto id = is_empty ? keys::parse_repeat_id(row.text(1)) : std::nullopt;
+        if (id) receipts.push_back(*id);
+        (id ? expired : removed)
+            .push_back({std::string(row.text(2)), std::string(row.text(1)), std::string(row.text(4))});
+      });
   if (!done) return done;
   const auto stored = store_.undelivered(receipts);
   for (std::size_t i = 0; stored && i < receipts.size(); ++i)
     (stored->contains(receipts[i]) ? kept : removed).push_back(std::move(expired[i]));
-  done = modify(cursor, {"DELETE FROM ringside_answers", ""}, now, removed);
+  done = modify_expired_rows(cursor, {"DELETE FROM ringside_answers", ""}, now, removed);
   if (done)
-    done = modify(cursor, {"UPDATE ringside_answers SET " + expires_after(sweep_every), ""}, now, kept);
+    done = modify_expired_rows(cursor, {"UPDATE ringside_answers SET " + set_expiry_sql(sweep_interval), ""},
+                               now, kept);
   return done && !stored ? as_obstacle(stored.error()) : done;
 }
 
 Answer<void> Sweep::sweep_feature(Cursor& cursor, WallTime now) {
   const WallTime from = cursor.from;
   const auto is_done = cursor.feature->sweep(store_, [&](const std::string& select, const OnRow& on_row) {
-    return read(cursor, select, now - keys::tombstone_time, on_row);
+    return read_expired_page(cursor, select, now - keys::tombstone_time, on_row);
   });
   if (!is_done) return as_obstacle(is_done.error());
   if (!*is_done) cursor = {cursor.table, cursor.shard, cursor.feature, from, {}, Cursor::Limit::bytes};

@@ -8,7 +8,7 @@
 
 namespace ringside::store {
 
-inline constexpr auto sweep_every = std::chrono::minutes(10);
+inline constexpr auto sweep_interval = std::chrono::minutes(10);
 inline constexpr Millis sweep_pause{25};  // delay between calls of step()
 
 class Sweep {
@@ -16,8 +16,8 @@ class Sweep {
   // `page_rows` is the page size for ringside_state. It limits how long a statement holds its locks.
   Sweep(SqlStore& store, std::size_t page_rows) : store_(store), page_rows_(page_rows) {}
 
-  // Whether sweep_every has passed since begin(), even if that sweep is still unfinished.
-  [[nodiscard]] bool is_due(WallTime now) const { return now >= began_ + sweep_every || now < began_; }
+  // Whether sweep_interval has passed since begin(), even if that sweep is still unfinished.
+  [[nodiscard]] bool is_due(WallTime now) const { return now >= began_ + sweep_interval || now < began_; }
   void begin(WallTime now, const std::vector<SqlStore::Shard>&);
   // Sweeps for only about 50 ms, because the same thread also renews this member's lease and scans for
   // alarms.
@@ -33,12 +33,14 @@ class Sweep {
     const PartTables* feature = nullptr;  // for Table::of_feature
     WallTime from{};
     std::string first_id{};  // id of the previous page's first row
-    // The limit that cut the last page short, so that another page is needed: its number of rows, or their size.
+    // The limit that cut the last page short, so that another page is needed: its number of rows, or their
+    // size.
     enum class Limit : std::uint8_t { none, rows, bytes } limit = Limit::none;
   };
 
-  Answer<void> read(Cursor&, const std::string& select, WallTime before, const OnRow&);
-  Answer<void> modify(const Cursor&, const ShardSql&, WallTime before, const RowNames&);
+  Answer<void> read_expired_page(Cursor&, const std::string& select, WallTime before, const OnRow&);
+  // Updates or deletes those of the rows that are still expired.
+  Answer<void> modify_expired_rows(const Cursor&, const ShardSql&, WallTime before, const RowIdentifiers&);
   Answer<void> sweep_state(Cursor&, WallTime now);
   Answer<void> sweep_answers(Cursor&, WallTime now);
   Answer<void> sweep_feature(Cursor&, WallTime now);

@@ -23,24 +23,24 @@ std::string_view sql_type(Column::Type type, Dialect dialect) {
 
 TableSchema::TableSchema(TableDeclaration declared) : TableDeclaration(std::move(declared)) {
   columns.insert(columns.begin(), {{"key", Column::Type::sorted_text}, {"slice", Column::Type::number}});
-  std::vector<std::string> all, written, updates, quick_updates, conditions;
+  std::vector<std::string> all_columns, written, updates, quick_updates, conditions;
   bool has_indexed = false;
   for (const Column& column : columns) {
-    const std::string& own = all.emplace_back(column.name);
+    const std::string& column_name = all_columns.emplace_back(column.name);
     if (column.update == Column::Update::by_sql) continue;
-    written.push_back(own);
-    const std::string assignment = own + " = ?" + std::to_string(written.size());
-    if (column.update != Column::Update::never) updates.push_back(own + " = excluded." + own);
+    written.push_back(column_name);
+    const std::string assignment = column_name + " = ?" + std::to_string(written.size());
+    if (column.update != Column::Update::never) updates.push_back(column_name + " = excluded." + column_name);
     if (column.update == Column::Update::always) quick_updates.push_back(assignment);
     if (std::ranges::count(primary_key, column.name) > 0) conditions.push_back(assignment);
-    // The unary plus stops SQLite from recompiling the statement for each value to see whether a partial index
-    // applies.
+    // The unary plus stops SQLite from recompiling the statement for each value to see whether a partial
+    // index applies.
     if (column.update == Column::Update::indexed) conditions.push_back("+" + assignment);
     has_indexed = has_indexed || column.update == Column::Update::indexed;
   }
 
   const std::string table(name);
-  column_names = joined(all, ", ");
+  column_names = joined(all_columns, ", ");
   insert = {written.size(), "INTO " + table + " (" + joined(written, ", ") + ") ", {}};
   if (!updates.empty())
     insert.tail = " ON CONFLICT (" + joined(primary_key, ", ") + ") DO UPDATE SET " + joined(updates, ", ");

@@ -14,11 +14,11 @@ class Tables {
     change,   // blocks the members' writes until the commit
     replace,  // fails if the store is in use, and keeps members out. The store need not exist
   };
-  using TakeRow = std::function<Answer<void>(const ResultRow&)>;  // an error aborts the statement
+  using RowHandler = std::function<Answer<void>(const ResultRow&)>;  // an error aborts the statement
 
   virtual ~Tables() = default;
 
-  virtual Answer<void> run(const std::string& sql, const TakeRow& = {}) = 0;
+  virtual Answer<void> run(const std::string& sql, const RowHandler& = {}) = 0;
   // `into` is a table name followed by a list of `width` columns. `cells` is in row-major order.
   virtual Answer<void> insert(const std::string& into, std::span<const Parameter> cells,
                               std::size_t width) = 0;

@@ -28,6 +28,7 @@ void add_state_cells(const Schema& schema, const keys::Write& write, std::string
   for (const PartTables* tables : schema.parts) {
     const keys::Part* const part = row.parts.find(tables->part);
     const std::int64_t summary = part != nullptr ? tables->summarise(*part) : 0;
+    RINGSIDE_ASSERT(summary >= 0);
     cells.emplace_back(summary);
     if (summary > 0)
       needed_until =
@@ -63,9 +64,9 @@ void PartRows::add(const keys::Write& write) {
     if (write.erases && !feature->has_own_erasure) {
       // This also deletes any rows that the key's part doesn't know about. Whatever the key has now is new.
       for (const TableSchema* each : feature->tables) run(each->erase);
-      keys::Write afresh = write;
-      afresh.had.set(feature->part, nullptr);
-      feature->write(afresh, *this);
+      keys::Write without_old_part = write;
+      without_old_part.had.set(feature->part, nullptr);
+      feature->write(without_old_part, *this);
     } else if (write.erases || write.had.find(feature->part) != write.row.parts.find(feature->part)) {
       feature->write(write, *this);
     }

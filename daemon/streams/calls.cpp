@@ -46,39 +46,40 @@ void StreamCall::send_end(const http::Trailers&) {
   change_.name = std::move(*name);
   change_.turn = parse_live_writer(live_value(head));
   change_.length_max = settings.stream_max;
-  record_ = {.id = settings.idempotency_ttl > Millis::zero() ? worker::repeat_id(head, request().key)
-                                                             : keys::RepeatId(),
-             .expires = context_.key_service->now().wall + settings.idempotency_ttl};
-  if (record_.id)
-    record_.response =
-        security::hex(security::sha256(to_string(record_.id) + (change_.closes ? "c" : "o") +
+  idempotency_record_ = {.id = settings.idempotency_ttl > Millis::zero()
+                                   ? worker::repeat_id(head, request().key)
+                                   : keys::RepeatId(),
+                         .expires = context_.key_service->now().wall + settings.idempotency_ttl};
+  if (idempotency_record_.id)
+    idempotency_record_.response =
+        security::hex(security::sha256(to_string(idempotency_record_.id) + (change_.closes ? "c" : "o") +
                                        std::string(change_.data ? change_.data->bytes() : "")));
-  run();
+  start_row_edit();
 }
 
-void StreamCall::run() {
+void StreamCall::start_row_edit() {
   const auto on_end = [this](const worker::RowEdit::End& end) {
-    if (!end && end.error().code == api::Code::state_changed && (change_.producer || record_.id))
-      return run();
-    if (end && row_.earlier()) restore_earlier_result(*row_.earlier());
-    auto result = end ? response() : end.error();
-    if (end && !row_.earlier() && verdict_ == StreamVerdict::applies && change_.data) {
+    if (!end && end.error().code == api::Code::state_changed && (change_.producer || idempotency_record_.id))
+      return start_row_edit();
+    if (end && row_edit_.earlier()) restore_earlier_result(*row_edit_.earlier());
+    auto result = end ? build_response() : end.error();
+    if (end && !row_edit_.earlier() && verdict_ == StreamVerdict::applies && change_.data) {
       context_.metrics.stream_appends.add();
       context_.metrics.stream_appended_bytes.add(change_.bytes());
     }
     cancel();
     respond(std::move(result));
   };
-  row_.start(request().key, worker::RowEdit::Kind::change,
-             [this](const keys::StateSnapshot& snapshot) { return edit(snapshot); }, on_end,
-             {.repeat = record_.id, .turn = scope_.transaction_id, .call = call_id()});
+  row_edit_.start(request().key, worker::RowEdit::Kind::change,
+                  [this](const keys::StateSnapshot& snapshot) { return make_change(snapshot); }, on_end,
+                  {.repeat = idempotency_record_.id, .turn = scope_.transaction_id, .call = call_id()});
 }
 
-// Reconstructs the stream as an earlier attempt of this call left it, for response(). The real stream may
-// have changed since then.
+// Reconstructs the stream as an earlier attempt of this call left it, for build_response(). The real stream
+// may have changed since then.
 void StreamCall::restore_earlier_result(keys::CallResult result) {
   verdict_ = StreamVerdict::applies;
-  earlier_ = nullptr;
+  earlier_record_ = nullptr;
   parts_ = {};
   if (change_.kind == StreamChange::Kind::remove) return;
   Stream stream{.name = change_.name,
@@ -86,29 +87,30 @@ void StreamCall::restore_earlier_result(keys::CallResult result) {
                 .type = change_.type,
                 .length = result.second,
                 .is_closed = change_.closes};
-  if (change_.producer) note_producer(stream.producers, *change_.producer);
+  if (change_.producer) record_producer(stream.producers, *change_.producer);
   parts_.set(Streams::make({std::make_shared<const Stream>(std::move(stream))}));
 }
 
-std::optional<keys::Change> StreamCall::edit(const keys::StateSnapshot& snapshot) {
+std::optional<keys::Change> StreamCall::make_change(const keys::StateSnapshot& snapshot) {
   const WallTime now = context_.key_service->now().wall;
   parts_ = snapshot.parts;
   const StreamsPtr streams = streams_in(parts_);
   StreamChange change = with_stream_id(change_, streams, now, context_.rng);
-  earlier_ = snapshot.response;
-  verdict_ = earlier_ ? StreamVerdict::repeated : judge(streams, change, now);
+  earlier_record_ = snapshot.response;
+  verdict_ = earlier_record_ ? StreamVerdict::repeated : judge_stream_change(streams, change, now);
   if (verdict_ != StreamVerdict::applies) return std::nullopt;
-  return keys::Change{
-      .response = record_.id ? std::make_shared<const keys::StoredResponse>(record_) : nullptr,
-      .operations = keys::just(std::move(change)),
-      .parts_after = &parts_};
+  return keys::Change{.response = idempotency_record_.id
+                                      ? std::make_shared<const keys::StoredResponse>(idempotency_record_)
+                                      : nullptr,
+                      .operations = keys::just(std::move(change)),
+                      .parts_after = &parts_};
 }
 
-Result<api::Response, api::Problem> StreamCall::response() const {
-  if (earlier_ && earlier_->response == keys::erased_response)
+Result<api::Response, api::Problem> StreamCall::build_response() const {
+  if (earlier_record_ && earlier_record_->response == keys::erased_response)
     return api::Problem{api::Code::response_not_stored,
                         "the change was already applied, and has since been erased with the key's state"};
-  if (earlier_ && earlier_->response != record_.response)
+  if (earlier_record_ && earlier_record_->response != idempotency_record_.response)
     return api::Problem{api::Code::idempotency_mismatch,
                         "this Idempotency-Key was already used with different data"};
   auto result = stream_response(change_, verdict_, find_stream(streams_in(parts_), change_.name));
@@ -123,7 +125,7 @@ Result<api::Response, api::Problem> StreamCall::response() const {
 
 // Frees all buffers, because this object outlives its request.
 void StreamCall::cancel() {
-  row_.cancel();
+  row_edit_.cancel();
   std::string().swap(body_);
   is_too_large_ = false;
   change_.data.reset();
@@ -134,9 +136,9 @@ void StreamCall::cancel() {
 
 PageCall::PageCall(worker::HttpExchange& owner)
     : worker::KeyCall(owner),
-      row_(context_, handoff_test()),
+      row_edit_(context_, handoff_test()),
       watch_(*context_.access_guards, *this),
-      timer_(context_.timers, [this] { wait(); }) {}
+      timer_(context_.timers, [this] { wait_for_change(); }) {}
 
 // The watch begins before the read, so that no change falls between them.
 void PageCall::start(const worker::IncomingRequest& call, bool) {
@@ -145,33 +147,35 @@ void PageCall::start(const worker::IncomingRequest& call, bool) {
   if (!wanted) return refuse(wanted.error());
   name_ = std::move(*name);
   offset_ = std::move(wanted->offset);
-  last_ = wanted->last;
-  missed_.reset();
+  last_count_ = wanted->last;
+  missed_position_.reset();
   const auto query = worker::query_of(call.http().target);
   empty_type_ = query ? query->get("empty").value_or("") : "";
   if (call.metadata.is_long_poll) watch_.watch(call.key, StreamWatch{name_});
-  read(worker::RowEdit::Kind::read);
+  read_row(worker::RowEdit::Kind::read);
 }
 
 // The read completes only when everything that it has seen is in the store, so a reader never gets data that
 // could still be lost.
-void PageCall::read(worker::RowEdit::Kind kind) {
+void PageCall::read_row(worker::RowEdit::Kind kind) {
   has_changed_ = false;
-  const auto look = [this](const keys::StateSnapshot& snapshot) -> std::optional<keys::Change> {
+  const auto inspect_row = [this](const keys::StateSnapshot& snapshot) -> std::optional<keys::Change> {
     const WallTime now = context_.key_service->now().wall;
     stream_ = find_stream(streams_in(snapshot.parts), name_, now);
-    is_unchecked_ = snapshot.unchecked;
-    if (!stream_ || is_unchecked_ || request().to_head() || !stream_->needs_renewal(now)) return std::nullopt;
+    is_row_unverified_ = snapshot.unchecked;
+    if (!stream_ || is_row_unverified_ || request().to_head() || !stream_->needs_renewal(now))
+      return std::nullopt;
     return keys::Change{.operations =
                             keys::just(StreamChange{.kind = StreamChange::Kind::renew, .name = name_})};
   };
-  row_.start(request().key, kind, look,
-             [this, kind](const worker::RowEdit::End& row) { row ? on_row(kind) : end(row.error()); });
+  row_edit_.start(request().key, kind, inspect_row, [this, kind](const worker::RowEdit::End& row) {
+    row ? on_row(kind) : end_with(row.error());
+  });
 }
 
 void PageCall::on_row(worker::RowEdit::Kind kind) {
   StreamPtr stream = std::move(stream_);
-  if (is_unchecked_) return end(worker::store_unavailable(context_, request().key));
+  if (is_row_unverified_) return end_with(worker::store_unavailable(context_, request().key));
   if (!stream && !empty_type_.empty() && parse_offset(offset_).value_or(StreamOffset()).id == 0)
     stream = std::make_shared<const Stream>(Stream{.type = empty_type_});
   const WallTime now = context_.key_service->now().wall;
@@ -179,43 +183,45 @@ void PageCall::on_row(worker::RowEdit::Kind kind) {
   // An error ends the reader, so it must not be based on a stale row. Kind::change rereads the row from the
   // store.
   if (!from)
-    return kind == worker::RowEdit::Kind::read ? read(worker::RowEdit::Kind::change) : end(from.error());
-  if (last_) return search(stream, {*stream, *last_, now});
+    return kind == worker::RowEdit::Kind::read ? read_row(worker::RowEdit::Kind::change)
+                                               : end_with(from.error());
+  if (last_count_) return find_start_of_last(stream, {*stream, *last_count_, now});
   const bool is_idle = *from == stream->length && !stream->is_closed;
-  if (is_idle && has_changed_) return read(worker::RowEdit::Kind::read);
+  if (is_idle && has_changed_) return read_row(worker::RowEdit::Kind::read);
   if (!is_idle || !watch_.is_active()) return send_page(stream, *from);
   // The next request renews the stream, or finds that it has expired.
   const Millis left = stream->lifetime ? *stream->lifetime / 3 : stream->expires - now;
   waits_until_ = Clock::now() + std::min<Millis>(limits::stream_watch_time, left);
-  wait();
+  wait_for_change();
 }
 
 // There is no event when a pin (which keeps a key on one member until it is idle) expires, so this
 // periodically checks that the key is still served here. It also stops waiting during a drain, which would
 // otherwise wait for this call.
-void PageCall::wait() {
+void PageCall::wait_for_change() {
   const Instant now = Clock::now();
   const bool leaves = context_.view->drain.state != api::DrainState::none || context_.draining;
   const bool is_here = worker::place_of(context_, request().key).member.address == context_.self_address;
   // A handoff request keeps waiting, because the release of the key will end its watch.
   const bool is_handoff =
       !is_here && request().metadata.to_holder && context_.key_service->is_in_use(request().key);
-  if (now >= waits_until_ || ((leaves || !is_here) && !is_handoff)) return end(api::Response{.status = 204});
+  if (now >= waits_until_ || ((leaves || !is_here) && !is_handoff))
+    return end_with(api::Response{.status = 204});
   timer_.at(std::min(waits_until_, now + limits::stream_pause_max));
 }
 
-void PageCall::search(const StreamPtr& stream, BackwardSearch last) {
+void PageCall::find_start_of_last(const StreamPtr& stream, BackwardSearch last) {
   while (!last.is_done() && last.position() >= stream->memory_start())
-    if (auto problem = last.take(*stream, stream->chunks)) return end(std::move(*problem));
+    if (auto problem = last.take(*stream, stream->chunks)) return end_with(std::move(*problem));
   if (last.is_done()) return send_page(stream, last.position());
   read_chunks(stream, last.position(), [this, stream, last](Chunks chunks) mutable {
     auto problem = last.take(*stream, chunks);
-    problem ? end(std::move(*problem)) : search(stream, last);
+    problem ? end_with(std::move(*problem)) : find_start_of_last(stream, last);
   });
 }
 
 void PageCall::send_page(const StreamPtr& stream, std::int64_t from) {
-  const auto send = [this, stream, from](Chunks chunks) { end(page_response(*stream, chunks, from)); };
+  const auto send = [this, stream, from](Chunks chunks) { end_with(page_response(*stream, chunks, from)); };
   from < stream->memory_start() ? read_chunks(stream, from, send) : send(stream->chunks);
 }
 
@@ -223,10 +229,10 @@ void PageCall::send_page(const StreamPtr& stream, std::int64_t from) {
 // begins at a later position.
 void PageCall::read_chunks(const StreamPtr& stream, std::int64_t from, std::function<void(Chunks)> then) {
   on_chunks_ = std::make_shared<OnChunks>([this, stream, from, then](const auto& chunks) {
-    if (!chunks) return end(api::Problem{api::Code::store_unreachable, chunks.error().text});
-    const bool is_overtaken =
-        chunks->empty() && stream->retention.limits && std::exchange(missed_, from) != from;
-    is_overtaken ? read(worker::RowEdit::Kind::read) : then(*chunks);
+    if (!chunks) return end_with(api::Problem{api::Code::store_unreachable, chunks.error().text});
+    const bool may_be_trimmed =
+        chunks->empty() && stream->retention.limits && std::exchange(missed_position_, from) != from;
+    may_be_trimmed ? read_row(worker::RowEdit::Kind::read) : then(*chunks);
   });
   const std::string& key = request().key;
   auto& queued =
@@ -235,7 +241,7 @@ void PageCall::read_chunks(const StreamPtr& stream, std::int64_t from, std::func
                           &batch = context_.batch](store::Answer<std::vector<Chunk>> found) {
     --queued;
     batch.post([weak, chunks = std::move(found)] {
-      if (const auto waits = weak.lock()) (*waits)(chunks);
+      if (const auto callback = weak.lock()) (*callback)(chunks);
     });
   };
   if (++queued > limits::stream_page_reads)
@@ -248,20 +254,20 @@ void PageCall::on_settled(const keys::Settled&) {
   has_changed_ = true;
   if (!timer_.pending()) return;
   timer_.cancel();
-  read(worker::RowEdit::Kind::read);
+  read_row(worker::RowEdit::Kind::read);
 }
 
 void PageCall::on_ring_change(bool) {
-  if (timer_.pending()) wait();
+  if (timer_.pending()) wait_for_change();
 }
 
-void PageCall::end(Result<api::Response, api::Problem> result) {
+void PageCall::end_with(Result<api::Response, api::Problem> result) {
   cancel();
   respond(std::move(result));
 }
 
 void PageCall::cancel() {
-  row_.cancel();
+  row_edit_.cancel();
   watch_.release();
   timer_.cancel();
   on_chunks_.reset();

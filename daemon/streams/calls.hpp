@@ -13,28 +13,31 @@ namespace ringside::streams {
 // Creates a stream, appends to it or deletes it: on its own, or as part of the caller's turn.
 class StreamCall final : public worker::KeyCall {
  public:
-  explicit StreamCall(worker::HttpExchange& owner) : worker::KeyCall(owner), row_(context_, handoff_test()) {}
+  explicit StreamCall(worker::HttpExchange& owner)
+      : worker::KeyCall(owner), row_edit_(context_, handoff_test()) {}
 
  private:
   void start(const worker::IncomingRequest&, bool end) override;
+  // These two receive the request's body, and then its end.
   void send_body(std::string_view) override;
   void send_end(const http::Trailers&) override;
   void cancel() override;
 
-  void run();
+  void start_row_edit();
   void restore_earlier_result(keys::CallResult);  // for a retry of a call that has already been applied
-  [[nodiscard]] std::optional<keys::Change> edit(const keys::StateSnapshot&);
-  [[nodiscard]] Result<api::Response, api::Problem> response() const;
+  [[nodiscard]] std::optional<keys::Change> make_change(const keys::StateSnapshot&);
+  [[nodiscard]] Result<api::Response, api::Problem> build_response() const;
 
   std::string body_;
   bool is_too_large_ = false;
   StreamChange change_;
-  keys::StoredResponse record_;  // the request's digest for its Idempotency-Key; id 0: no such key
+  keys::StoredResponse
+      idempotency_record_;  // the request's digest for its Idempotency-Key; id 0: no such key
   // What the last edit found. If the change is applied, the commit updates `parts_`.
   StreamVerdict verdict_{};
   keys::Parts parts_;
-  keys::StoredResponsePtr earlier_;  // the record of an earlier request with this Idempotency-Key
-  worker::RowEdit row_;
+  keys::StoredResponsePtr earlier_record_;  // the record of an earlier request with this Idempotency-Key
+  worker::RowEdit row_edit_;
 };
 
 // Serves one page of a stream to the member that a reader is connected to (reader.hpp). Clients
@@ -51,28 +54,30 @@ class PageCall final : public worker::KeyCall, keys::AccessGuard::Listener {
   void start(const worker::IncomingRequest&, bool end) override;
   void cancel() override;
 
-  void read(worker::RowEdit::Kind);
+  void read_row(worker::RowEdit::Kind);
   void on_row(worker::RowEdit::Kind);
-  void search(const StreamPtr&, BackwardSearch);
+  void find_start_of_last(const StreamPtr&, BackwardSearch);
   void send_page(const StreamPtr&, std::int64_t from);
   void read_chunks(const StreamPtr&, std::int64_t from, std::function<void(Chunks)> then);
-  void end(Result<api::Response, api::Problem>);
-  void wait();
+  void end_with(Result<api::Response, api::Problem>);
+  void wait_for_change();
 
+  // Callbacks of watch_. on_settled() means that a commit has changed the stream, and on_ring_change() that
+  // the key may have moved. A watch needs neither of the first two.
   void on_granted(keys::StateSnapshot&&) override {}
   void on_store_unavailable() override {}
   void on_settled(const keys::Settled&) override;
   void on_ring_change(bool) override;
 
-  std::string name_, offset_;           // the stream, and where to start reading it
-  std::string empty_type_;              // if set, a missing stream is read as an empty one of this type
-  std::optional<std::int64_t> last_;    // start this many messages or bytes before the end
-  std::optional<std::int64_t> missed_;  // the last position for which the store had no chunks
-  StreamPtr stream_;                    // the stream as seen by the read in progress
-  bool is_unchecked_ = false;
-  bool has_changed_ = false;  // the stream has changed since the current read began
-  worker::RowEdit row_;
-  keys::AccessGuard watch_;
+  std::string name_, offset_;               // the stream, and where to start reading it
+  std::string empty_type_;                  // if set, a missing stream is read as an empty one of this type
+  std::optional<std::int64_t> last_count_;  // start this many messages or bytes before the end
+  std::optional<std::int64_t> missed_position_;  // the last position for which the store had no chunks
+  StreamPtr stream_;                             // the stream as seen by the read in progress
+  bool is_row_unverified_ = false;               // the row may be stale, because the store is unavailable
+  bool has_changed_ = false;                     // the stream has changed since the current read began
+  worker::RowEdit row_edit_;
+  keys::AccessGuard watch_;  // tells a long poll about changes to the stream
   Instant waits_until_{};
   net::Timer timer_;  // pending while the call waits for a change
   std::shared_ptr<OnChunks> on_chunks_;

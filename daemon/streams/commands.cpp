@@ -36,7 +36,7 @@ std::string render_streams(const Json& streams) {
 // --- reading a backup
 
 // Returns the streams in `row` that have not expired.
-StreamsPtr lasting(const keys::Row& row, WallTime now) {
+StreamsPtr unexpired_streams(const keys::Row& row, WallTime now) {
   const StreamsPtr all = streams_in(row.parts);
   std::vector<StreamPtr> left;
   for (const StreamPtr& each : streams_of(all))
@@ -47,12 +47,12 @@ StreamsPtr lasting(const keys::Row& row, WallTime now) {
 // Calls `take` with the stream's bytes, starting at position `from`. A piece never ends in the middle of an
 // append. Short chunks are merged, because the caller may send one request per piece.
 void for_each_piece(Backup& backup, const std::string& key, const Stream& stream, std::int64_t from,
-                    const std::function<void(std::string_view)>& take) {
+                    const std::function<void(std::string_view)>& on_piece) {
   std::string piece;
   const auto add = [&](std::int64_t start, std::string_view bytes) {
     bytes.remove_prefix(static_cast<std::size_t>(from - start));
     if (!piece.empty() && std::cmp_greater(piece.size() + bytes.size(), limits::stream_page_bytes))
-      take(std::exchange(piece, {}));
+      on_piece(std::exchange(piece, {}));
     piece += bytes;
     from += std::ssize(bytes);
   };
@@ -62,11 +62,11 @@ void for_each_piece(Backup& backup, const std::string& key, const Stream& stream
     for (const Chunk& chunk : chunks) add(chunk.start, chunk.bytes->bytes());
   }
   add(stream.tail_start(), stream.tail);
-  if (!piece.empty()) take(piece);
+  if (!piece.empty()) on_piece(piece);
 }
 
 // Gives the same result as a node's API would. An empty key stands for all keys.
-Json list_in(Backup& backup, const std::string& key) {
+Json list_streams_in_backup(Backup& backup, const std::string& key) {
   std::vector<KeyedStream> all;
   if (key.empty()) {
     for (std::optional<KeyedStream> last(std::in_place); last;) {
@@ -76,15 +76,15 @@ Json list_in(Backup& backup, const std::string& key) {
       last = page.last;
     }
   } else {
-    const StreamsPtr found = lasting(backup.row(key), backup.now());
+    const StreamsPtr found = unexpired_streams(backup.row(key), backup.now());
     for (const StreamPtr& each : streams_of(found)) all.push_back({key, each});
   }
   return Json::parse(stream_list({all}, backup_page)).at("streams");
 }
 
-void print_from(Backup& backup, std::ostream& out, const std::string& key, const std::string& name,
-                const std::string& offset) {
-  const StreamPtr stream = find_stream(lasting(backup.row(key), backup.now()), name);
+void print_stream_from_backup(Backup& backup, std::ostream& out, const std::string& key,
+                              const std::string& name, const std::string& offset) {
+  const StreamPtr stream = find_stream(unexpired_streams(backup.row(key), backup.now()), name);
   if (!stream) throw Stop(not_found, "the backup has no such stream; `ringside stream ls --from` lists them");
   const auto from = position_in(stream, offset, backup.now());
   if (!from || (offset != "-1" && offset != "now" && !parse_offset(offset)))
@@ -99,7 +99,7 @@ void print_from(Backup& backup, std::ostream& out, const std::string& key, const
 
 // Whether the live stream `listed` still matches the backup. A matching stream is left alone, so that its
 // readers are not interrupted.
-bool is_same(const Stream& stream, const Json& listed) {
+bool matches_backup(const Stream& stream, const Json& listed) {
   const auto end = parse_offset(text_at(listed, "offset"));
   return end && end->position == stream.length && stream.has_offset(end->id, end->position) &&
          stream.is_closed == (listed.at("state") == "closed");
@@ -109,7 +109,7 @@ void write_stream(Backup& backup, RestoreTarget& target, const std::string& key,
                   const std::string& path) {
   const std::int64_t start = stream.retention.start_at(backup.now());
   std::int64_t length = 0;
-  const auto change = [&](const char* method, Fields fields, std::string body) {
+  const auto send_change = [&](const char* method, Fields fields, std::string body) {
     HttpRequest request(path, method);
     request.fields = std::move(fields);
     request.fields.emplace_back("Content-Type", stream.type);
@@ -125,12 +125,12 @@ void write_stream(Backup& backup, RestoreTarget& target, const std::string& key,
     // If enclosing brackets would exceed the append limit, `bytes` is a single message, which is sent
     // without them.
     const bool fits = bytes.size() < limits::stream_append_bytes;
-    change("POST",
-           start + length == stream.length && !stream.seq.empty() ? Fields{{"Stream-Seq", stream.seq}}
-                                                                  : Fields(),
-           !holds_json(stream.type) ? std::string(bytes)
-           : fits                   ? "[" + json_messages(bytes) + "]"
-                                    : json_messages(bytes));
+    send_change("POST",
+                start + length == stream.length && !stream.seq.empty() ? Fields{{"Stream-Seq", stream.seq}}
+                                                                       : Fields(),
+                !holds_json(stream.type) ? std::string(bytes)
+                : fits                   ? "[" + json_messages(bytes) + "]"
+                                         : json_messages(bytes));
   };
 
   Fields settings;
@@ -140,7 +140,7 @@ void write_stream(Backup& backup, RestoreTarget& target, const std::string& key,
     settings = {{"Stream-Expires-At", rfc3339(stream.expires)}};
   if (stream.retention.limits)
     settings.emplace_back("Ringside-Retention", retention_text(stream.retention.limits));
-  change("PUT", settings, {});
+  send_change("PUT", settings, {});
   for_each_piece(backup, key, stream, start, [&](std::string_view piece) {
     // A piece that reaches the append limit consists of one long append, preceded by a few short ones. Send
     // it in two parts, the second starting at `last`.
@@ -150,11 +150,11 @@ void write_stream(Backup& backup, RestoreTarget& target, const std::string& key,
     if (last > 0) append(piece.substr(0, last));
     append(piece.substr(last));
   });
-  if (stream.is_closed) change("POST", {{"Stream-Closed", "true"}}, {});
+  if (stream.is_closed) send_change("POST", {{"Stream-Closed", "true"}}, {});
 }
 
-void restore(Backup& backup, RestoreTarget& target, const std::string& key, const keys::Row& row) {
-  const StreamsPtr stored = lasting(row, backup.now());
+void restore_streams(Backup& backup, RestoreTarget& target, const std::string& key, const keys::Row& row) {
+  const StreamsPtr stored = unexpired_streams(row, backup.now());
   // Read every stream once before deleting anything, so that a damaged backup fails early.
   for (const StreamPtr& stream : streams_of(stored))
     for_each_piece(backup, key, *stream, stream->retention.start, [](std::string_view) {});
@@ -166,7 +166,7 @@ void restore(Backup& backup, RestoreTarget& target, const std::string& key, cons
   std::set<std::string> unchanged;
   for (const Json& each : present) {
     const std::string name = each.at("name");
-    if (const StreamPtr wanted = find_stream(stored, name); wanted && is_same(*wanted, each))
+    if (const StreamPtr wanted = find_stream(stored, name); wanted && matches_backup(*wanted, each))
       unchanged.insert(name);
     else if (HttpResponse deleted = target.call({path_of(name), "DELETE"}); deleted.status != 404)
       body_of(std::move(deleted));
@@ -179,37 +179,38 @@ void restore(Backup& backup, RestoreTarget& target, const std::string& key, cons
 
 void run(const Context& cli) {
   const auto& words = cli.words;
-  const std::string& what = words.front();
+  const std::string& subcommand = words.front();
   if (words.size() > 1 && words[1].empty()) throw Stop(usage, "the key is empty");
   const std::string key = words.size() > 1 ? http::percent_encode(words[1]) : "";
   auto backup = Backup::of_flag(cli);
-  if (what == "ls" && words.size() <= 2 && !cli.has("--offset")) {
+  if (subcommand == "ls" && words.size() <= 2 && !cli.has("--offset")) {
     const Json all = backup
-                         ? list_in(*backup, key.empty() ? "" : words[1])
+                         ? list_streams_in_backup(*backup, key.empty() ? "" : words[1])
                          : fetch_all(cli, key.empty() ? "/v1/streams" : "/v1/streams?key=" + key, "streams");
     return print(cli, Json{{"streams", all}}.dump(), "streams", [&] { return render_streams(all); });
   }
-  if ((what != "cat" && what != "tail") || key.empty() || words.size() > 3)
+  if ((subcommand != "cat" && subcommand != "tail") || key.empty() || words.size() > 3)
     throw Stop(usage,
                "usage: ringside stream ls [KEY], or ringside stream cat|tail KEY [NAME] [--offset OFFSET]");
-  if (backup && what == "tail") throw Stop(usage, "a backup cannot be followed; use `ringside stream cat`");
+  if (backup && subcommand == "tail")
+    throw Stop(usage, "a backup cannot be followed; use `ringside stream cat`");
   if (backup)
-    return print_from(*backup, cli.out, words[1], words.size() == 3 ? words[2] : "",
-                      cli.get("--offset").value_or("-1"));
+    return print_stream_from_backup(*backup, cli.out, words[1], words.size() == 3 ? words[2] : "",
+                                    cli.get("--offset").value_or("-1"));
 
   const std::string path =
       "/v1/stream/" + key + "/" + (words.size() == 3 ? http::percent_encode(words[2]) : "");
   const Sink sink{.head = [](const HttpResponse& head) { return head.status == 200; },
                   .body = [&cli](std::string_view piece) { cli.out << piece; }};
-  for (std::string offset = cli.get("--offset").value_or(what == "cat" ? "-1" : "now");;) {
+  for (std::string offset = cli.get("--offset").value_or(subcommand == "cat" ? "-1" : "now");;) {
     const std::string target =
-        path + "?offset=" + http::percent_encode(offset) + (what == "cat" ? "" : "&live=long-poll");
+        path + "?offset=" + http::percent_encode(offset) + (subcommand == "cat" ? "" : "&live=long-poll");
     const HttpResponse response = fetch(api_address(cli), {target}, 3 * ask_timeout, sink);
     body_of(response);
     if (response.status == 200 && http::media_type(response.field("content-type")) == "application/json")
       cli.out << "\n";
     if (!cli.out.flush()) throw Stop(failed, "the output cannot be written");
-    if (what == "cat" || !response.field("stream-closed").empty()) return;
+    if (subcommand == "cat" || !response.field("stream-closed").empty()) return;
     offset = response.field("stream-next-offset");
   }
 }
@@ -229,9 +230,9 @@ Leave out NAME to use the key's default stream. A JSON stream is printed as arra
       --password-file FILE    with --from: file containing the PostgreSQL password
 )"},
 };
-constexpr InspectedList inspected[] = {{"streams", "/v1/streams?key=", render_streams}};
-constexpr RestoredPart restored[] = {{type_tag<Streams>, restore}};
-constexpr Extension extension{commands, inspected, restored};
+constexpr InspectedList inspected_lists[] = {{"streams", "/v1/streams?key=", render_streams}};
+constexpr RestoredPart restored_parts[] = {{type_tag<Streams>, restore_streams}};
+constexpr Extension extension{commands, inspected_lists, restored_parts};
 
 }  // namespace
 }  // namespace ringside::cli::stream_command

@@ -21,7 +21,7 @@ constexpr api::Option append_options[] = {{"append", {}, api::read_string},
                                           option::retention};
 constexpr api::Option close_options[] = {{"close", {}, api::read_string}};
 
-std::optional<api::Problem> append(worker::TurnEffects& turn, api::Effect& effect, bool closes) {
+std::optional<api::Problem> apply_append_effect(worker::TurnEffects& turn, api::Effect& effect, bool closes) {
   worker::Context& context = turn.context();
   const auto name =
       stream_name(turn.request().key, effect.subject() == "/" ? "" : http::percent_encode(effect.subject()));
@@ -39,7 +39,7 @@ std::optional<api::Problem> append(worker::TurnEffects& turn, api::Effect& effec
     const WallTime now = context.key_service->now().wall;
     const StreamsPtr streams = streams_in(snapshot.parts);
     StreamChange change = with_stream_id(std::move(*wanted), streams, now, context.rng);
-    const StreamVerdict verdict = judge(streams, change, now);
+    const StreamVerdict verdict = judge_stream_change(streams, change, now);
     applies = verdict == StreamVerdict::applies;
     if (applies) return keys::Change{.operations = keys::just(std::move(change))};
     if (auto response = stream_response(change, verdict, find_stream(streams, *name), api::Spelling::effect);
@@ -57,10 +57,12 @@ std::optional<api::Problem> append(worker::TurnEffects& turn, api::Effect& effec
 constexpr worker::EffectType effect_types[] = {
     {{append_options},
      [](worker::TurnEffects& turn, api::Effect& effect) {
-       turn.finish(append(turn, effect, effect.get("close") == "true"));
+       turn.finish(apply_append_effect(turn, effect, effect.get("close") == "true"));
      }},
     {{close_options},
-     [](worker::TurnEffects& turn, api::Effect& effect) { turn.finish(append(turn, effect, true)); }},
+     [](worker::TurnEffects& turn, api::Effect& effect) {
+       turn.finish(apply_append_effect(turn, effect, true));
+     }},
 };
 
 }  // namespace

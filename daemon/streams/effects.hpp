@@ -6,6 +6,7 @@
 
 namespace ringside::streams {
 
+// An effect is an action that the app requests in its response.
 [[nodiscard]] std::span<const worker::EffectType> effects();
 
 }  // namespace ringside::streams

@@ -16,6 +16,7 @@ using worker::make_call;
 
 constexpr std::string_view path = stream_prefix.substr(0, stream_prefix.size() - 1);
 
+// Returns the key in a request target, still percent-encoded.
 std::string_view key_in(std::string_view target) {
   return stream_path(target).key;
 }
@@ -48,21 +49,21 @@ constexpr worker::ResponseField response_fields[] = {
     {stream_field, may_name_stream, "it only applies to a 200 or 204 response to a GET or HEAD with a key"},
 };
 
-std::unique_ptr<worker::FeatureNode> start(worker::NodeSetup&) {
+std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup&) {
   return std::make_unique<Node>();
 }
 
 }  // namespace
 
 const worker::Feature& feature() {
-  static const worker::Feature all{.tables = tables(),
-                                   .start = start,
-                                   .endpoints = endpoints,
-                                   .effects = effects(),
-                                   .response_fields = response_fields,
-                                   .response_fields_hint = " and Ringside-Stream",
-                                   .command_line = &command_line()};
-  return all;
+  static const worker::Feature declaration{.tables = tables(),
+                                           .start = make_node,
+                                           .endpoints = endpoints,
+                                           .effects = effects(),
+                                           .response_fields = response_fields,
+                                           .response_fields_hint = " and Ringside-Stream",
+                                           .command_line = &command_line()};
+  return declaration;
 }
 
 }  // namespace ringside::streams

@@ -15,11 +15,13 @@
 
 namespace ringside::streams {
 
+// The error message for a malformed live append.
 inline constexpr std::string_view live_misuse =
     "a live append must be a POST to /v1/stream/{key}/{name} with Ringside-Live: true and the "
     "Ringside-Call-Chain of "
     "a running request";
 
+// A stage is one step in the handling of a request.
 class LiveStage final : public worker::Stage {
  public:
   using worker::Stage::Stage;
@@ -32,41 +34,45 @@ class LiveStage final : public worker::Stage {
       return answer({api::Code::bad_request, std::string(live_misuse)});
     const auto name = stream_name(request_.key, stream_path(request_.http().target).name);
     if (!name) return answer(name.error());
-    stream_ = std::hash<std::string>()(request_.key + "\n" + *name);
+    stream_hash_ = std::hash<std::string>()(request_.key + "\n" + *name);
     bool is_replaced = false;
     with_turn([&](keys::Transaction& turn) {
-      writer_ = live_writer(turn, transaction_id(), stream_);
+      live_header_value_ = live_writer(turn, transaction_id(), stream_hash_);
       turn_key_ = turn.key;
       is_replaced = turn.key == request_.key && replaces_stream(turn, *name);
     });
     for (http::Field& field : request_.head.get().fields)
-      if (http::equals_ignore_case(field.name, live_field)) field.value = writer_;
-    if (!is_replaced) return check();
+      if (http::equals_ignore_case(field.name, live_field)) field.value = live_header_value_;
+    if (!is_replaced) return require_running_turn();
     return answer(
         {.code = api::Code::stream_conflict,
          .detail = "the turn creates or deletes this stream when it ends, which would undo the append",
          .remedy = "Send that PUT or DELETE without Ringside-Call-Chain."});
   }
 
-  worker::Next on_app() override { return check(); }
-  worker::Next on_body_end() override { return forwarding_.has_response() ? worker::Next::go : check(); }
+  // Called before an attempt is served on this member.
+  worker::Next on_app() override { return require_running_turn(); }
+  worker::Next on_body_end() override {
+    return forwarding_.has_response() ? worker::Next::go : require_running_turn();
+  }
+  // Called before each routing decision is carried out. Checks the turn if the action sends the append.
   worker::Next on_action(const forward::Action& action) override {
-    row_.cancel();
+    row_edit_.cancel();
     const bool is_attempt = std::holds_alternative<forward::SendToPeer>(action) ||
                             std::holds_alternative<forward::SendToApp>(action);
     if (!is_attempt || request_.from_member) return worker::Next::go;
-    return std::exchange(has_read_, true) ? check() : read_row();
+    return std::exchange(has_read_row_, true) ? require_running_turn() : read_turn_key_row();
   }
 
   worker::Next on_response(worker::Response& response) override {
     if (!request_.from_member && response.head.status / 100 == 2)
-      with_turn([this](keys::Transaction& turn) { note_live_append(turn, stream_); });
+      with_turn([this](keys::Transaction& turn) { record_live_append(turn, stream_hash_); });
     return worker::Next::go;
   }
 
   void on_end() override {
-    row_.cancel();
-    has_read_ = false;
+    row_edit_.cancel();
+    has_read_row_ = false;
   }
 
  private:
@@ -79,8 +85,8 @@ class LiveStage final : public worker::Stage {
 
   // Reads the row of the turn's key, because if this process was paused, only the store can reveal that
   // another member has taken over the key. The row is usually cached.
-  worker::Next read_row() {
-    row_.start(
+  worker::Next read_turn_key_row() {
+    row_edit_.start(
         turn_key_, worker::RowEdit::Kind::read, [](const keys::StateSnapshot&) { return std::nullopt; },
         [this](const worker::RowEdit::End& end) {
           if (!end) return void(answer(end.error()));
@@ -91,7 +97,7 @@ class LiveStage final : public worker::Stage {
     return worker::Next::stop;
   }
 
-  worker::Next check() {
+  worker::Next require_running_turn() {
     if (request_.from_member) return worker::Next::go;
     bool runs = false;
     with_turn([&runs](keys::Transaction& turn) { runs = turn.runs(); });
@@ -108,10 +114,10 @@ class LiveStage final : public worker::Stage {
   }
 
   std::string turn_key_;
-  std::string writer_;      // storage for the value of Ringside-Live
-  std::size_t stream_ = 0;  // a hash of the stream's key and name
-  bool has_read_ = false;
-  worker::RowEdit row_{context_};
+  std::string live_header_value_;  // storage for the value of Ringside-Live
+  std::size_t stream_hash_ = 0;    // a hash of the stream's key and name
+  bool has_read_row_ = false;
+  worker::RowEdit row_edit_{context_};
 };
 
 }  // namespace ringside::streams

@@ -25,14 +25,14 @@ StreamReader::StreamReader(worker::Context& context, worker::Downstream& client,
 void StreamReader::on_page(std::shared_ptr<SharedPage> page) {
   // If the stream did not exist yet, the response headers announced an assumed content type. Abort if the
   // real type differs, because the client would decode the events wrongly.
-  if (until_ && was_missing_ && !(page->is_last() && page->bytes.empty()) &&
+  if (response_end_ && was_missing_ && !(page->is_last() && page->bytes.empty()) &&
       http::media_type(page->stream.type) != http::media_type(read_.empty_type))
     return abort();
   was_missing_ = page->stream.id == 0;
   page_ = std::move(page);
   progressed_at_ = Clock::now();
-  if (tail_ == Tail::asked && !tail_at_) tail_at_ = page_->stream.length;
-  const bool is_first = !until_;
+  if (tail_search_ == TailSearch::asked && !tail_position_) tail_position_ = page_->stream.length;
+  const bool is_first = !response_end_;
   if (read_.mode == Mode::long_poll && page_->bytes.empty() && !page_->is_last() && !context_.draining) {
     timer_.after(std::min<Millis>(limits::stream_poll_time, read_.timeout));
     return worker_of(context_).readers.fetch(*this, to_string({page_->stream.id, page_->end()}), false);
@@ -44,15 +44,15 @@ void StreamReader::on_page(std::shared_ptr<SharedPage> page) {
 }
 
 std::string_view StreamReader::encode_page(bool is_first) {
-  if (read_.mode != Mode::events) return part_ = body_part(*page_, is_first, *until_);
+  if (read_.mode != Mode::events) return encoded_page_ = body_part(*page_, is_first, *response_end_);
   std::string& shared = read_.frames == Frames::none ? page_->event : page_->frames;
   if (shared.empty()) shared = read_.frames == Frames::none ? data_event(*page_) : data_frames(*page_);
   return shared;
 }
 
 void StreamReader::begin_response() {
-  until_ = end_of_read(read_, *page_);
-  api::Response response = read_response(read_, *page_, *until_);
+  response_end_ = end_of_read(read_, *page_);
+  api::Response response = read_response(read_, *page_, *response_end_);
   // The app's headers replace ours, except Content-Security-Policy. Browsers enforce every policy that they
   // get, so keeping ours prevents the app's middleware from lifting the sandbox.
   for (const auto& field : read_.fields)
@@ -72,21 +72,22 @@ void StreamReader::begin_response() {
 // The next page is fetched only after this one has been sent, so a slow client holds at most one page in
 // memory.
 void StreamReader::drained() {
-  if (!page_ || !until_ || is_paused_) return;
+  if (!page_ || !response_end_ || is_paused_) return;
   while (!unsent_.empty()) {
     const std::string_view piece = unsent_.substr(0, client_.reply_room());
     if (piece.empty()) return;
     unsent_.remove_prefix(piece.size());
-    send(piece);
+    send_to_client(piece);
   }
   const auto page = std::move(page_);
   progressed_at_ = Clock::now();
-  std::string().swap(part_);
-  if (read_.mode == Mode::events && read_.frames == Frames::none) send(control_event(*page, read_.cursor));
-  if (read_.frames == Frames::with_control) send(control_frame(*page));
-  const bool is_at_tail = tail_at_ && page->end() >= *tail_at_;
+  std::string().swap(encoded_page_);
+  if (read_.mode == Mode::events && read_.frames == Frames::none)
+    send_to_client(control_event(*page, read_.cursor));
+  if (read_.frames == Frames::with_control) send_to_client(control_frame(*page));
+  const bool is_at_tail = tail_position_ && page->end() >= *tail_position_;
   if (read_.mode == Mode::events ? page->is_last() || is_at_tail || context_.draining
-                                 : page->end() >= *until_)
+                                 : page->end() >= *response_end_)
     return finish();
   read_.offset = to_string({page->stream.id, page->end()});
   read_.last.reset();
@@ -96,25 +97,25 @@ void StreamReader::drained() {
 // To learn the stream's current length, the page is fetched like a first page. Joining a request that is
 // already in flight could miss the last append.
 void StreamReader::fetch_next() {
-  const bool asks_for_length = tail_ == Tail::wanted;
-  if (asks_for_length) tail_ = Tail::asked;
+  const bool asks_for_length = tail_search_ == TailSearch::wanted;
+  if (asks_for_length) tail_search_ = TailSearch::asked;
   worker_of(context_).readers.fetch(*this, read_.offset, asks_for_length);
 }
 
 // A pending request for the first page is not replaced, because it determines where `now` and `last` begin.
 bool StreamReader::end_at_tail() {
-  if (!in_worker_.is_linked()) return false;
-  if (tail_ != Tail::not_needed) return true;
-  tail_ = Tail::wanted;
-  if (until_ && !page_) {
-    in_fetch_.unlink();
+  if (!worker_hook_.is_linked()) return false;
+  if (tail_search_ != TailSearch::not_needed) return true;
+  tail_search_ = TailSearch::wanted;
+  if (response_end_ && !page_) {
+    fetch_hook_.unlink();
     fetch_next();
   }
   return true;
 }
 
-void StreamReader::send(std::string_view piece) {
-  sent_ += piece.size();
+void StreamReader::send_to_client(std::string_view piece) {
+  bytes_sent_ += piece.size();
   client_.send_reply_body(piece);
 }
 
@@ -124,7 +125,7 @@ void StreamReader::send(std::string_view piece) {
 void StreamReader::on_error(api::Response error, bool is_final) {
   const bool waits = read_.mode == Mode::events || Clock::now() - progressed_at_ < read_.timeout;
   if (!is_final && (waits || page_) && !context_.draining) return;
-  if (until_ || (!is_final && read_.mode == Mode::events)) return abort();
+  if (response_end_ || (!is_final && read_.mode == Mode::events)) return abort();
   for (auto& field : read_.fields)
     if (!http::equals_ignore_case(field.first, "cache-control")) error.headers.push_back(std::move(field));
   cancel();
@@ -134,15 +135,16 @@ void StreamReader::on_error(api::Response error, bool is_final) {
 // Ends a long poll, or checks that the client is still reading. An SSE comment keeps proxies from closing an
 // idle connection.
 void StreamReader::on_timer() {
-  if (!until_) return begin_response();
+  if (!response_end_) return begin_response();
   const Instant now = Clock::now();
   const Millis max_wait = context_.config.forward.idle_timeout;
-  const std::size_t backlog = client_.reply_backlog(), taken = sent_ - std::min(sent_, backlog);
-  if (std::exchange(taken_, taken) < taken) progressed_at_ = now;
+  const std::size_t backlog = client_.reply_backlog(), taken = bytes_sent_ - std::min(bytes_sent_, backlog);
+  if (std::exchange(bytes_taken_, taken) < taken) progressed_at_ = now;
   if (backlog > 0 && now - progressed_at_ >= max_wait) return abort(true);
-  if (read_.mode == Mode::events && read_.frames == Frames::none && !page_ && backlog == 0) send(":\n");
+  if (read_.mode == Mode::events && read_.frames == Frames::none && !page_ && backlog == 0)
+    send_to_client(":\n");
   timer_.after(std::min<Duration>(limits::event_comment_time, max_wait));
-  if (backlog > 0) worker_of(context_).readers.limit_memory();
+  if (backlog > 0) worker_of(context_).readers.enforce_memory_limit();
 }
 
 void StreamReader::finish() {
@@ -158,12 +160,12 @@ void StreamReader::abort(bool is_slow) {
 }
 
 void StreamReader::cancel() {
-  if (in_worker_.is_linked()) context_.metrics.stream_readers.add(-1);
-  in_worker_.unlink();
-  in_fetch_.unlink();
+  if (worker_hook_.is_linked()) context_.metrics.stream_readers.add(-1);
+  worker_hook_.unlink();
+  fetch_hook_.unlink();
   timer_.cancel();
   page_.reset();
-  std::string().swap(part_);
+  std::string().swap(encoded_page_);
 }
 
 // --- one page
@@ -176,11 +178,11 @@ PageFetch::PageFetch(worker::Context& context, const StreamReader& reader, std::
       timer_(context.timers, [this] { on_timer(); }),
       exchange_(context, *this) {}
 
-void PageFetch::ask() {
+void PageFetch::send_request() {
   response_ = {};
-  asked_ = Clock::now();
+  sent_at_ = Clock::now();
   timer_.after(limits::stream_poll_time);
-  const bool is_long_poll = !place_->first.empty();
+  const bool is_long_poll = !map_entry_->first.empty();
   exchange_->start_from_node(
       {.key = key_,
        .method = is_head_ ? "HEAD" : "GET",
@@ -206,21 +208,21 @@ void PageFetch::abort_reply() {
 // A fetch that has lost its readers is kept until the next timer tick, because a long-polling client will
 // soon be back.
 void PageFetch::on_timer() {
-  All& all = worker_of(context_).readers.fetches_;
-  if (readers_.empty()) return void(all.erase(place_));
+  FetchMap& all = worker_of(context_).readers.fetches_;
+  if (readers_.empty()) return void(all.erase(map_entry_));
   if (exchange_->active()) return timer_.after(limits::stream_poll_time);
-  if (std::exchange(pauses_, false)) return ask();
+  if (std::exchange(is_waiting_to_send_, false)) return send_request();
 
   const auto& [page, error, body] = response_;
-  if (page && (place_->first.empty() || !body.empty() || page->is_last())) {
+  if (page && (map_entry_->first.empty() || !body.empty() || page->is_last())) {
     page->bytes = std::move(response_.body);
-    const auto self = all.extract(place_);
+    const auto self = all.extract(map_entry_);
     while (!readers_.empty()) {
       StreamReader& reader = readers_.front();
       readers_.pop_front();
       reader.on_page(page);
     }
-    return worker_of(context_).readers.limit_memory();
+    return worker_of(context_).readers.enforce_memory_limit();
   }
   if (error != nullptr) {
     using enum api::Code;
@@ -229,15 +231,15 @@ void PageFetch::on_timer() {
     if (error->code != peer_unreachable) refusal.body = body;  // that body may not be from a ringside
     const bool is_final = error->code == no_stream || error->code == bad_offset || error->code == stream_gone;
     for (auto next = readers_.begin(); next != readers_.end();) next++->on_error(refusal, is_final);
-    if (readers_.empty()) return void(all.erase(place_));
+    if (readers_.empty()) return void(all.erase(map_entry_));
   }
   // Back off exponentially while requests end immediately. Half of the delay is jitter, because many fetches
   // fail together.
-  const bool has_waited = Clock::now() - asked_ > limits::stream_pause_max / 2;
-  pause_ = std::clamp<Duration>(has_waited ? Duration() : 2 * pause_, limits::stream_pause,
-                                limits::stream_pause_max);
-  pauses_ = true;
-  timer_.after(pause_ - pause_ / 200 * static_cast<int>(context_.rng.below(100)));
+  const bool has_waited = Clock::now() - sent_at_ > limits::stream_pause_max / 2;
+  backoff_ = std::clamp<Duration>(has_waited ? Duration() : 2 * backoff_, limits::stream_pause,
+                                  limits::stream_pause_max);
+  is_waiting_to_send_ = true;
+  timer_.after(backoff_ - backoff_ / 200 * static_cast<int>(context_.rng.below(100)));
 }
 
 // --- all readers
@@ -253,25 +255,25 @@ void StreamReaders::fetch(StreamReader& reader, std::string_view offset, bool is
   // been sent yet.
   if (const auto end = fetches_.upper_bound(""); is_first && end != fetches_.begin()) {
     PageFetch& last = std::prev(end)->second;
-    if (last.pauses_ && last.target_ == target &&
+    if (last.is_waiting_to_send_ && last.target_ == target &&
         last.is_head_ == (reader.read_.mode == StreamReader::Mode::metadata))
       return last.readers_.push_back(reader);
   }
   const auto place = fetches_.emplace(std::piecewise_construct, std::tuple(is_first ? "" : target),
                                       std::tie(reader.context_, reader, target));
-  place->second.place_ = place;
+  place->second.map_entry_ = place;
   place->second.readers_.push_back(reader);
-  if (!is_first) return place->second.ask();
-  place->second.pauses_ = true;
+  if (!is_first) return place->second.send_request();
+  place->second.is_waiting_to_send_ = true;
   place->second.timer_.after({});
 }
 
 // Disconnects slow readers once their combined unsent data exceeds limits::stream_readers_bytes. The oldest
 // readers are counted first, so the newest are disconnected.
-void StreamReaders::limit_memory() {
+void StreamReaders::enforce_memory_limit() {
   const Instant now = Clock::now(), recent = now - limits::stream_pause_max;
-  if (limited_at_ > recent) return;
-  limited_at_ = now;
+  if (memory_checked_at_ > recent) return;
+  memory_checked_at_ = now;
   std::int64_t bytes = 0;
   for (auto next = readers_.begin(); next != readers_.end();) {
     StreamReader& reader = *next++;
@@ -281,7 +283,7 @@ void StreamReaders::limit_memory() {
     bytes += backlog;
     if (page)
       bytes +=
-          std::ssize(reader.part_) +
+          std::ssize(reader.encoded_page_) +
           (std::ssize(page->bytes) + std::ssize(page->event) + std::ssize(page->frames)) / page.use_count();
     if (bytes > limits::stream_readers_bytes) reader.abort(true);
   }
@@ -290,8 +292,8 @@ void StreamReaders::limit_memory() {
 void StreamReaders::drain() {
   for (auto next = readers_.begin(); next != readers_.end();) {
     StreamReader& reader = *next++;
-    if (!reader.until_ && reader.page_) reader.begin_response();
-    if (!reader.until_ || reader.read_.mode != StreamReader::Mode::events) continue;
+    if (!reader.response_end_ && reader.page_) reader.begin_response();
+    if (!reader.response_end_ || reader.read_.mode != StreamReader::Mode::events) continue;
     // A client that is behind would delay the exit. It resumes elsewhere, after its last complete event.
     reader.page_ || reader.client_.reply_backlog() > 0 ? reader.abort() : reader.finish();
   }

@@ -37,6 +37,7 @@ class StreamReader final : public worker::Takeover {
   // ended.
   [[nodiscard]] bool end_at_tail();
   [[nodiscard]] bool was_too_slow() const { return was_too_slow_; }  // the reason for an abort
+  // Whether the response lasts for as long as the client stays.
   [[nodiscard]] bool is_long_lived() const override {
     return read_.mode == Mode::long_poll || read_.mode == Mode::events;
   }
@@ -57,7 +58,8 @@ class StreamReader final : public worker::Takeover {
   void on_timer();
   void begin_response();
   void fetch_next();
-  void send(std::string_view);
+  void send_to_client(std::string_view);
+  // These three end the read: with a complete response, with an aborted one, or without telling the client.
   void finish();
   void abort(bool is_slow = false);
   void cancel();
@@ -67,35 +69,37 @@ class StreamReader final : public worker::Takeover {
   StreamRead read_;
   // The page being sent, or the empty page that a long poll returns if no data arrives.
   std::shared_ptr<SharedPage> page_;
-  std::string part_;         // body_part() of page_
-  std::string_view unsent_;  // the unsent rest of part_, or of the page's event
+  std::string encoded_page_;  // body_part() of page_
+  std::string_view unsent_;   // the unsent rest of encoded_page_, or of the page's event
   // Where a response without events ends; nullopt until the response headers are sent.
-  std::optional<std::int64_t> until_;
-  std::size_t sent_ = 0, taken_ = 0;  // body bytes; the client had read `taken_` at `progressed_at_`
+  std::optional<std::int64_t> response_end_;
+  std::size_t bytes_sent_ = 0,
+              bytes_taken_ = 0;  // body bytes; the client had read `bytes_taken_` at `progressed_at_`
   // The progress of end_at_tail(). The tail is the stream length that the owner reports when asked.
-  enum class Tail : std::uint8_t { not_needed, wanted, asked };
+  enum class TailSearch : std::uint8_t { not_needed, wanted, asked };
   bool was_too_slow_ = false;
-  Tail tail_ = Tail::not_needed;
-  std::optional<std::int64_t> tail_at_;
+  TailSearch tail_search_ = TailSearch::not_needed;
+  std::optional<std::int64_t> tail_position_;
   bool is_paused_ = false;
   bool was_missing_ = false;  // the stream did not exist at the last page
   Instant progressed_at_ = Clock::now();
   net::Timer timer_;
-  Hook in_worker_, in_fetch_;
+  Hook worker_hook_, fetch_hook_;
 };
 
 // The request for one page. It is retried until it yields a page or has no readers left.
 class PageFetch final : worker::Downstream {
  public:
-  using All = std::multimap<std::string, PageFetch>;  // keyed by target, or by "" for first pages
+  using FetchMap = std::multimap<std::string, PageFetch>;  // keyed by target, or by "" for first pages
 
   PageFetch(worker::Context&, const StreamReader&, std::string target);
 
  private:
   friend class StreamReaders;
 
-  void ask();  // sends the request
+  void send_request();  // sends the request
   void on_timer();
+  // These four receive the owner's response.
   void send_reply(const http::ResponseHead&, bool end) override;
   void send_reply_body(std::string_view data) override { response_.body += data; }
   void send_reply_end(const http::Trailers&) override { timer_.after({}); }
@@ -104,16 +108,16 @@ class PageFetch final : worker::Downstream {
   worker::Context& context_;
   const std::string key_, target_;
   const bool is_head_;
-  bool pauses_ = false;
-  All::iterator place_;  // this fetch's entry in StreamReaders::fetches_
-  StreamReader::List<&StreamReader::in_fetch_> readers_;
+  bool is_waiting_to_send_ = false;
+  FetchMap::iterator map_entry_;  // this fetch's entry in StreamReaders::fetches_
+  StreamReader::List<&StreamReader::fetch_hook_> readers_;
   struct Outcome {
     std::shared_ptr<SharedPage> page;
     const api::CodeRow* error;  // null: the owner has sent a page, or 204
     std::string body;
   } response_{};
-  Instant asked_{};
-  Duration pause_{};
+  Instant sent_at_{};
+  Duration backoff_{};
   net::Timer timer_;  // also defers the result, because the exchange is still ending its response
   worker::ExchangeHandle exchange_;
 };
@@ -130,11 +134,11 @@ class StreamReaders {
   // A first page never joins a request that is already in flight, which could miss an append that the client
   // knows about.
   void fetch(StreamReader&, std::string_view offset, bool is_first);
-  void limit_memory();
+  void enforce_memory_limit();
 
-  Instant limited_at_{};
-  StreamReader::List<&StreamReader::in_worker_> readers_;
-  PageFetch::All fetches_;
+  Instant memory_checked_at_{};
+  StreamReader::List<&StreamReader::worker_hook_> readers_;
+  PageFetch::FetchMap fetches_;
 };
 
 }  // namespace ringside::streams

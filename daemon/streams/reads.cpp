@@ -15,7 +15,8 @@ constexpr std::string_view exposed_fields =
     "Stream-Next-Offset, Stream-Up-To-Date, Stream-Closed, Stream-Cursor, Stream-TTL, Stream-Expires-At, "
     "Stream-SSE-Data-Encoding, ETag";
 
-Result<StreamRead, api::Problem> read_of(worker::HttpExchange& exchange, std::string_view encoded_name) {
+Result<StreamRead, api::Problem> parse_read_request(worker::HttpExchange& exchange,
+                                                    std::string_view encoded_name) {
   const worker::Context& context = exchange.context();
   const worker::IncomingRequest& request = exchange.request();
   if (context.metrics.stream_readers.value() >= limits::stream_readers)
@@ -50,7 +51,7 @@ void hand_over_read(worker::HttpExchange& exchange, Result<StreamRead, api::Prob
 }  // namespace
 
 void serve_read(worker::HttpExchange& exchange) {
-  hand_over_read(exchange, read_of(exchange, stream_path(exchange.request().http().target).name));
+  hand_over_read(exchange, parse_read_request(exchange, stream_path(exchange.request().http().target).name));
 }
 
 // A response that accepts a connection may have any success status.
@@ -70,23 +71,24 @@ Result<StreamRead, api::Problem> read_named_by_app(worker::HttpExchange& exchang
       (!take_prefix(type, "type=") || type.empty() || type.size() > limits::stream_field_bytes))
     return api::Problem{api::Code::app_error,
                         "Ringside-Stream in the app's response must be NAME, or NAME; type=TYPE"};
-  auto read = read_of(exchange, name);
+  auto read = parse_read_request(exchange, name);
   if (read) read->empty_type = type.empty() ? "application/json" : type;
   return read;
 }
 
 // The client gets the app's headers, such as cookies and CORS headers, except those that describe the app's
 // body.
-void follow_named_stream(worker::HttpExchange& exchange, const http::ResponseHead& of_app,
+void follow_named_stream(worker::HttpExchange& exchange, const http::ResponseHead& app_response,
                          std::string_view field) {
   exchange.context().dispatcher->answered(exchange);
   api::Fields fields;
-  for (const http::Field& each : of_app.fields) {
-    const auto is_it = [&](std::string_view name) { return http::equals_ignore_case(each.name, name); };
-    if (std::ranges::none_of(std::array{"content-type", "content-encoding", "etag", "last-modified"}, is_it))
+  for (const http::Field& each : app_response.fields) {
+    const auto has_name = [&](std::string_view name) { return http::equals_ignore_case(each.name, name); };
+    if (std::ranges::none_of(std::array{"content-type", "content-encoding", "etag", "last-modified"},
+                             has_name))
       fields.emplace_back(each.name, each.value);
   }
-  if (http::find(of_app.fields, "access-control-allow-origin"))
+  if (http::find(app_response.fields, "access-control-allow-origin"))
     fields.emplace_back("Access-Control-Expose-Headers", exposed_fields);
   hand_over_read(exchange, read_named_by_app(exchange, field), std::move(fields));
 }

@@ -18,6 +18,7 @@ void serve_read(worker::HttpExchange&);  // GET and HEAD /v1/stream/{key}/{name}
 [[nodiscard]] Result<StreamRead, api::Problem> read_named_by_app(worker::HttpExchange&,
                                                                  std::string_view field);
 // Replaces the app's response with the stream that it has named.
-void follow_named_stream(worker::HttpExchange&, const http::ResponseHead& of_app, std::string_view field);
+void follow_named_stream(worker::HttpExchange&, const http::ResponseHead& app_response,
+                         std::string_view field);
 
 }  // namespace ringside::streams

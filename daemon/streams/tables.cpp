@@ -44,19 +44,19 @@ const store::TableSchema chunk_table({
 
 constexpr std::size_t chunk_row_bytes = 64 * 1024;  // a write merges small chunks up to this size
 // Most bytes of chunks to delete in one transaction. More would delay the writes of other keys.
-constexpr std::int64_t deleted_at_once = 8 << 20;
+constexpr std::int64_t max_deleted_bytes = 8 << 20;
 
-const std::string of_stream = " WHERE key = $1 AND slice = $2 AND name = $3";
-const std::string delete_stream = "DELETE FROM ringside_streams" + of_stream + " AND version = $4";
-const std::string delete_chunks = "DELETE FROM ringside_chunks" + of_stream + " AND start < $4";
+const std::string where_stream = " WHERE key = $1 AND slice = $2 AND name = $3";
+const std::string delete_stream = "DELETE FROM ringside_streams" + where_stream + " AND version = $4";
+const std::string delete_chunks = "DELETE FROM ringside_chunks" + where_stream + " AND start < $4";
 // Deletes streams lazily by renaming them, which is safe because no encoded name begins with %%. Reads then
 // ignore the row, and the next sweep finds it expired.
-const std::string abandon_streams =
+const std::string lazy_delete_streams =
     R"(UPDATE ringside_streams SET name = '%%' || CAST(version AS text), expires = 1, producers = NULL, tail = NULL
        WHERE key = $1 AND slice = $2 AND name BETWEEN $3 AND $4 AND expires <> 1)";
 // The lower bound on `start` saves PostgreSQL from scanning the index entries of deleted chunks that it has
 // not vacuumed yet.
-const std::string trim_chunks = "DELETE FROM ringside_chunks" + of_stream +
+const std::string trim_chunks = "DELETE FROM ringside_chunks" + where_stream +
                                 " AND start >= $4 AND start < $5 AND start + length(bytes) <= $5";
 constexpr std::int64_t longest_chunk = limits::stream_append_bytes + limits::stream_tail_bytes;
 
@@ -66,7 +66,7 @@ std::string chunks_name(std::int64_t stream_id) {
   return hex(static_cast<std::uint64_t>(stream_id), 16);
 }
 
-KeyedStream stream_of(const store::ResultRow& row) {
+KeyedStream stream_from_row(const store::ResultRow& row) {
   const std::string_view writers = row.text(9), seq = writers.substr(0, writers.find('\n'));
   Stream stream{.name = store::key_of(row.text(2)),
                 .id = row.number(3),
@@ -108,29 +108,29 @@ void insert_stream(const Stream& stream, std::int64_t stored, store::PartRows& r
   }
 }
 
-void abandon(const Stream& stream, store::PartRows& rows) {
+void mark_for_lazy_deletion(const Stream& stream, store::PartRows& rows) {
   const std::string_view name = rows.keep(store::key_text(stream.name));
-  rows.run(abandon_streams, {name, name});
+  rows.run(lazy_delete_streams, {name, name});
 }
 
 // Deletes the streams that are gone, and the chunks that the others no longer retain.
 void delete_old_data(const StreamsPtr& before, const StreamsPtr& after, store::PartRows& rows) {
-  std::int64_t room = deleted_at_once;
-  for (const StreamPtr& had : streams_of(before)) {
-    const StreamPtr has = find_stream(after, had->name);
-    const std::int64_t removed = had->retention.removed;
-    if (has && has->id == had->id) {
-      if (has->retention.removed > removed)
-        rows.run(trim_chunks,
-                 {rows.keep(chunks_name(had->id)), removed - longest_chunk, has->retention.removed});
+  std::int64_t bytes_left = max_deleted_bytes;
+  for (const StreamPtr& old_stream : streams_of(before)) {
+    const StreamPtr new_stream = find_stream(after, old_stream->name);
+    const std::int64_t removed = old_stream->retention.removed;
+    if (new_stream && new_stream->id == old_stream->id) {
+      if (new_stream->retention.removed > removed)
+        rows.run(trim_chunks, {rows.keep(chunks_name(old_stream->id)), removed - longest_chunk,
+                               new_stream->retention.removed});
       continue;
     }
-    room -= had->tail_start() - removed;
-    if (room < 0) {
-      abandon(*had, rows);
+    bytes_left -= old_stream->tail_start() - removed;
+    if (bytes_left < 0) {
+      mark_for_lazy_deletion(*old_stream, rows);
     } else {
-      rows.run(delete_stream, {rows.keep(store::key_text(had->name)), had->id});
-      rows.run(delete_chunks, {rows.keep(chunks_name(had->id)), had->length});
+      rows.run(delete_stream, {rows.keep(store::key_text(old_stream->name)), old_stream->id});
+      rows.run(delete_chunks, {rows.keep(chunks_name(old_stream->id)), old_stream->length});
     }
   }
 }
@@ -148,45 +148,45 @@ struct ExpiredStream {
 store::Answer<bool> delete_streams(store::Sql& db, std::span<const ExpiredStream> streams) {
   std::vector<store::SqlCall> calls;
   std::deque<std::string> names;
-  std::int64_t room = deleted_at_once;
+  std::int64_t bytes_left = max_deleted_bytes;
   for (const auto& [key, name, slice, id, end] : streams) {
     const std::string& chunks = names.emplace_back(chunks_name(id));
-    std::int64_t first = end > room ? end : 0;
-    if (end > room)  // an earlier call may have deleted the first chunks
-      if (auto done = db.select("SELECT start FROM ringside_chunks" + of_stream + " ORDER BY start LIMIT 1",
-                                {key, slice, chunks},
-                                [&first](const store::ResultRow& row) { first = row.number(0); });
+    std::int64_t first = end > bytes_left ? end : 0;
+    if (end > bytes_left)  // an earlier call may have deleted the first chunks
+      if (auto done = db.select(
+              "SELECT start FROM ringside_chunks" + where_stream + " ORDER BY start LIMIT 1",
+              {key, slice, chunks}, [&first](const store::ResultRow& row) { first = row.number(0); });
           !done)
         return std::move(done).error();
-    if (first < end) calls.push_back({delete_chunks, {key, slice, chunks, first + room}});
-    room -= end - first;
-    if (room < 0) break;
+    if (first < end) calls.push_back({delete_chunks, {key, slice, chunks, first + bytes_left}});
+    bytes_left -= end - first;
+    if (bytes_left < 0) break;
     calls.push_back({delete_stream, {key, slice, name, id}});
   }
   if (auto done = calls.empty() ? store::Answer<void>() : db.modify(calls); !done)
     return std::move(done).error();
-  return room >= 0;
+  return bytes_left >= 0;
 }
 
 // Leaves expired and deleted streams out of a backup, together with their chunks.
-class LiveStreams {
+class UnexpiredStreamFilter {
  public:
-  explicit LiveStreams(WallTime now) : now_(store::millis(now)) {}
+  explicit UnexpiredStreamFilter(WallTime now) : now_(store::millis(now)) {}
 
   bool operator()(const store::TableSchema& table, store::CopiedRow& row) {
     if (&table == &stream_table) {
       const bool has_expired = row.number("expires") != 0 && row.number("expires") <= now_;
       if (has_expired && row.number("length") > std::ssize(row.bytes("tail")))
-        gone_.push_back(row.number("version"));
+        expired_ids_.push_back(row.number("version"));
       return !has_expired;
     }
-    if (!std::exchange(is_sorted_, true)) std::ranges::sort(gone_);
-    return !std::ranges::binary_search(gone_, std::string(row.text("name")), {}, chunks_name);
+    if (!std::exchange(is_sorted_, true)) std::ranges::sort(expired_ids_);
+    return !std::ranges::binary_search(expired_ids_, std::string(row.text("name")), {}, chunks_name);
   }
 
  private:
   std::int64_t now_;
-  std::vector<std::int64_t> gone_;  // the ids of those streams that have chunks
+  std::vector<std::int64_t> expired_ids_;  // the ids of those streams that have chunks
   bool is_sorted_ = false;
 };
 
@@ -199,6 +199,7 @@ class StreamTables final : public store::PartTables {
                     .tables = {&stream_table, &chunk_table},
                     .has_own_erasure = true}) {}
 
+  // The value of the summary column that the constructor declares, in the key's row of ringside_state.
   [[nodiscard]] std::int64_t summarise(const keys::Part& part) const override {
     return store::millis(part.lasts_until());
   }
@@ -210,34 +211,37 @@ class StreamTables final : public store::PartTables {
         "SELECT " + stream_table.column_names + " FROM ringside_streams WHERE expires <> 1 AND ";
     std::map<std::string, std::vector<StreamPtr>> found;
     auto done = db.select_of_keys(sql, wanted.keys, [&](const store::ResultRow& row) {
-      auto [key, stream] = stream_of(row);
+      auto [key, stream] = stream_from_row(row);
       found[std::move(key)].push_back(std::move(stream));
     });
     if (!done) return std::move(done).error();
 
     std::vector<keys::PartPtr> parts;
     for (const std::string_view key : wanted.keys) {
-      std::vector<StreamPtr>& its = found[std::string(key)];
-      std::ranges::sort(its, {}, &Stream::name);
-      parts.push_back(Streams::make(its));
+      std::vector<StreamPtr>& key_streams = found[std::string(key)];
+      std::ranges::sort(key_streams, {}, &Stream::name);
+      parts.push_back(Streams::make(key_streams));
     }
     return parts;
   }
 
+  // Turns the difference between the key's old and new data into SQL rows.
   void write(const keys::Write& write, store::PartRows& rows) const override {
     const StreamsPtr before = streams_in(write.had), after = streams_in(write.row.parts);
     delete_old_data(before, after, rows);
     // An erasure covers all stream names, because there may be streams that the key's row doesn't list. This
     // happens if a sweep deleted an earlier row of the key before its streams.
-    if (write.erases) rows.run(abandon_streams, {std::string_view(""), std::string_view("\x7f")});
-    for (const StreamPtr& has : streams_of(after)) {
-      const StreamPtr had = find_stream(before, has->name);
-      if (!had) abandon(*has, rows);
-      if (!have_same_content(had, has) || had->expires != has->expires)
-        insert_stream(*has, had && had->id == has->id ? had->tail_start() : 0, rows);
+    if (write.erases) rows.run(lazy_delete_streams, {std::string_view(""), std::string_view("\x7f")});
+    for (const StreamPtr& new_stream : streams_of(after)) {
+      const StreamPtr old_stream = find_stream(before, new_stream->name);
+      if (!old_stream) mark_for_lazy_deletion(*new_stream, rows);
+      if (!have_same_content(old_stream, new_stream) || old_stream->expires != new_stream->expires)
+        insert_stream(*new_stream,
+                      old_stream && old_stream->id == new_stream->id ? old_stream->tail_start() : 0, rows);
     }
   }
 
+  // Deletes one page of expired streams. Returns false if that was too much for one transaction.
   [[nodiscard]] store::Answer<bool> sweep(store::Sql& db, const ReadExpired& read) const override {
     std::vector<ExpiredStream> expired;
     const auto done = read(
@@ -250,7 +254,8 @@ class StreamTables final : public store::PartTables {
     return done ? delete_streams(db, expired) : done.error();
   }
 
-  [[nodiscard]] CopyFilter copy_filter(WallTime now) const override { return LiveStreams(now); }
+  // Chooses the rows that go into a backup.
+  [[nodiscard]] CopyFilter copy_filter(WallTime now) const override { return UnexpiredStreamFilter(now); }
 
   // Each open stream records its current length as a fork point. A closed stream needs none, because it never
   // grows and so its offsets stay valid.
@@ -263,14 +268,14 @@ class StreamTables final : public store::PartTables {
 }  // namespace
 
 const store::PartTables& tables() {
-  static const StreamTables all;
-  return all;
+  static const StreamTables instance;
+  return instance;
 }
 
 store::Answer<std::vector<Chunk>> read_chunks(store::Sql& db, std::string_view key, const Stream& stream,
                                               std::int64_t from) {
-  static const std::string sql = "SELECT start, bytes FROM ringside_chunks" + of_stream +
-                                 " AND start >= (SELECT max(start) FROM ringside_chunks" + of_stream +
+  static const std::string sql = "SELECT start, bytes FROM ringside_chunks" + where_stream +
+                                 " AND start >= (SELECT max(start) FROM ringside_chunks" + where_stream +
                                  " AND start <= $4) AND start < $5 ORDER BY start";
   const std::int64_t until = std::min(from + limits::stream_page_bytes, stream.tail_start());
   std::vector<Chunk> found;
@@ -298,7 +303,7 @@ store::Answer<store::Page<KeyedStream>> list_streams(store::Sql& db, std::string
   const auto read = [&](int rows, const store::OnRow& on_row) {
     return db.select(sql, {store::key_text(key), store::key_text(name), rows}, on_row);
   };
-  return store::read_page(most, read, stream_of, [now](const store::ResultRow& row) {
+  return store::read_page(most, read, stream_from_row, [now](const store::ResultRow& row) {
     return row.number(8) == 0 || row.time(8) > now;
   });
 }

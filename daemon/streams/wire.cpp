@@ -1,7 +1,7 @@
 // Parses and renders the Durable Streams protocol, to which the section numbers refer. A stream is stored as
 // chunks (runs of whole appends), followed by a short tail. A page is a range of a stream's bytes, fetched
 // from the key's owner in one request. A turn is a request's exclusive access to its key, and its changes are
-// committed together.
+// committed together. An effect is an action that the app requests in its response.
 #include "daemon/streams/wire.hpp"
 
 #include <algorithm>
@@ -22,12 +22,12 @@ namespace {
 
 // A stream contains data from the app's users, so a browser must not be able to run it as one of the app's
 // pages (section 12.7).
-api::Fields browser_fields() {
+api::Fields browser_safety_fields() {
   return {{"X-Content-Type-Options", "nosniff"}, {"Cross-Origin-Resource-Policy", "same-origin"}};
 }
 
 api::Problem stream_problem(api::Code code, std::string detail, const api::Fields& more = {}) {
-  api::Problem refusal{.code = code, .detail = std::move(detail), .fields = browser_fields()};
+  api::Problem refusal{.code = code, .detail = std::move(detail), .fields = browser_safety_fields()};
   refusal.fields.insert(refusal.fields.end(), more.begin(), more.end());
   return refusal;
 }
@@ -36,18 +36,18 @@ api::Problem malformed_call(std::string detail) {
   return stream_problem(api::Code::bad_request, std::move(detail));
 }
 
-api::Problem missing_stream() {
+api::Problem missing_stream_error() {
   return stream_problem(api::Code::no_stream, "the stream was never created, was deleted, or has expired");
 }
 
-api::Problem lost_part() {
+api::Problem lost_data_error() {
   return stream_problem(api::Code::stream_gone,
                         "the data was deleted during the read, or the store has lost part of it");
 }
 
 // Parses a number as the protocol writes it: without a sign or leading zeros, and small enough for JavaScript
 // to represent exactly.
-std::optional<std::int64_t> plain_number(std::string_view text) {
+std::optional<std::int64_t> parse_plain_number(std::string_view text) {
   std::int64_t number = -1;
   std::from_chars(text.data(), text.data() + text.size(), number);
   if (number < 0 || number >> 53 != 0 || std::to_string(number) != text) return std::nullopt;
@@ -68,7 +68,7 @@ std::optional<std::string> json_lines(std::string body) {
   if (!json::is_valid(body)) return std::nullopt;
   std::ranges::replace_if(body, [](char c) { return c == '\n' || c == '\r'; }, ' ');
   std::string_view messages = http::trim(body);
-  if (const auto elements = json::elements_of_part(messages)) {
+  if (const auto elements = json::elements_of_validated(messages)) {
     for (std::size_t i = 1; i < elements->size(); ++i)
       body[body.rfind(',', static_cast<std::size_t>((*elements)[i].data() - body.data()))] = '\n';
     messages = http::trim(messages.substr(1, messages.size() - 2));
@@ -79,11 +79,15 @@ std::optional<std::string> json_lines(std::string body) {
 // Checks that the headers of a PUT or POST are supported, allowed with the method, not repeated and not too
 // long. Their values are parsed elsewhere.
 std::optional<api::Problem> validate_fields(const http::RequestHead& head, bool creates) {
-  const std::string_view creator = creates ? head.method : "PUT";
-  const std::pair<std::string_view, std::string_view> methods[] = {
-      {"Content-Type", head.method},   {"Stream-TTL", creator}, {"Stream-Expires-At", creator},
-      {"Ringside-Retention", creator}, {"Stream-Seq", "POST"},  {"Producer-Id", "POST"},
-      {"Producer-Epoch", "POST"},      {"Producer-Seq", "POST"}};
+  const std::string_view creating_method = creates ? head.method : "PUT";
+  const std::pair<std::string_view, std::string_view> methods[] = {{"Content-Type", head.method},
+                                                                   {"Stream-TTL", creating_method},
+                                                                   {"Stream-Expires-At", creating_method},
+                                                                   {"Ringside-Retention", creating_method},
+                                                                   {"Stream-Seq", "POST"},
+                                                                   {"Producer-Id", "POST"},
+                                                                   {"Producer-Epoch", "POST"},
+                                                                   {"Producer-Seq", "POST"}};
   for (const auto& [name, method] : methods) {
     int count = 0;
     for (const http::Field& field : head.fields) {
@@ -108,7 +112,7 @@ std::optional<api::Problem> validate_fields(const http::RequestHead& head, bool 
 // requires it. Durations are rounded up to whole seconds, because responses report the TTL in that same
 // header.
 Result<Millis, std::string> parse_stream_ttl(std::string_view text, api::Spelling spelling) {
-  const bool is_seconds = spelling == api::Spelling::headers && plain_number(text);
+  const bool is_seconds = spelling == api::Spelling::headers && parse_plain_number(text);
   const auto ttl = parse_duration(std::string(text) + (is_seconds ? "s" : ""));
   if (!ttl) return ttl.error();
   return Millis(std::chrono::ceil<std::chrono::seconds>(*ttl));
@@ -155,18 +159,18 @@ std::optional<api::Problem> read_producer(const std::vector<http::Field>& fields
   if (!id && !epoch && !seq) return std::nullopt;
   if (!id || !epoch || !seq)
     return malformed_call("Producer-Id, Producer-Epoch and Producer-Seq must be sent together");
-  if (!plain_number(*epoch) || !plain_number(*seq))
+  if (!parse_plain_number(*epoch) || !parse_plain_number(*seq))
     return malformed_call("Producer-Epoch and Producer-Seq must be whole numbers from 0 to 2^53-1");
-  into.producer = Producer{http::percent_encode(*id), *plain_number(*epoch), *plain_number(*seq)};
+  into.producer = Producer{http::percent_encode(*id), *parse_plain_number(*epoch), *parse_plain_number(*seq)};
   return std::nullopt;
 }
 
-void add_end(api::Fields& fields, const Stream& stream, std::int64_t end) {
+void add_end_fields(api::Fields& fields, const Stream& stream, std::int64_t end) {
   fields.emplace_back("Stream-Next-Offset", to_string({stream.offset_id(), end}));
   if (stream.is_closed && end == stream.length) fields.emplace_back("Stream-Closed", "true");
 }
 
-void add_expiry(api::Fields& fields, const Stream& stream) {
+void add_expiry_fields(api::Fields& fields, const Stream& stream) {
   if (stream.lifetime)
     fields.emplace_back("Stream-TTL", std::to_string(stream.lifetime->count() / 1000));
   else if (stream.expires != WallTime::max())
@@ -193,22 +197,23 @@ Result<StreamChange, api::Problem> with_data(StreamChange change, const api::Arg
     return malformed_call(api::option_name(spelling, api::content_type) + " must be printable ASCII");
   if (body.empty() && (change.kind == create || change.closes)) return change;
 
-  const char* const needs_data =
+  const char* const needs_data_error =
       spelling == api::Spelling::effect
           ? "an append needs non-empty data in json, text or base64; to close the stream without data, use a "
             "close effect"
           : "an append needs data; to close the stream, send Stream-Closed: true without a body";
   // An effect with a body always has a content type, so an effect without a type is missing its data.
   if (change.kind == append && !type)
-    return malformed_call(
-        spelling == api::Spelling::effect ? needs_data : "an append needs the Content-Type of its stream");
+    return malformed_call(spelling == api::Spelling::effect
+                              ? needs_data_error
+                              : "an append needs the Content-Type of its stream");
   const auto data = !body.empty() && holds_json(change.type) ? json_lines(std::move(body)) : std::move(body);
   if (!data)
     return malformed_call(std::string(spelling == api::Spelling::effect
                                           ? "the stream's type is JSON, but the data"
                                           : "the body") +
                           " is not JSON, or has a number beyond the range of a double");
-  if (data->empty() && change.kind == append) return malformed_call(needs_data);
+  if (data->empty() && change.kind == append) return malformed_call(needs_data_error);
   if (!data->empty()) change.data = keys::Value::make(*data);
   return change;
 }
@@ -241,7 +246,7 @@ Result<std::string, api::Problem> bytes_at(const Stream& stream, std::span<const
   };
   for (const Chunk& chunk : chunks) add(chunk.start, chunk.bytes->bytes());
   add(stream.tail_start(), stream.tail);
-  if (page.empty() && from < stream.length) return lost_part();
+  if (page.empty() && from < stream.length) return lost_data_error();
   return page;
 }
 
@@ -251,13 +256,13 @@ bool is_offset(std::string_view text) {
 
 // Parses `last` and `limit`. A client may repeat its original parameters when it resumes from an offset that
 // it was given, so `last` is ignored if the request has such an offset.
-std::optional<api::Problem> read_counts(const api::Query& query, StreamRead& into) {
+std::optional<api::Problem> read_last_and_limit(const api::Query& query, StreamRead& into) {
   const auto last = query.get("last"), limit = query.get("limit");
-  if (last && !plain_number(*last)) return malformed_call("last must be a whole number, 0 or more");
-  if (limit && plain_number(*limit).value_or(0) == 0)
+  if (last && !parse_plain_number(*last)) return malformed_call("last must be a whole number, 0 or more");
+  if (limit && parse_plain_number(*limit).value_or(0) == 0)
     return malformed_call("limit must be a whole number, 1 or more");
-  if (last && !parse_offset(into.offset)) into.last = plain_number(*last);
-  if (limit) into.limit = plain_number(*limit);
+  if (last && !parse_offset(into.offset)) into.last = parse_plain_number(*last);
+  if (limit) into.limit = parse_plain_number(*limit);
   return std::nullopt;
 }
 
@@ -353,11 +358,11 @@ Result<api::Response, api::Problem> stream_response(const StreamChange& change, 
   const std::string epoch = known ? std::to_string(known->epoch) : "",
                     next = std::to_string(known ? known->seq + 1 : 0);
   api::Fields end;
-  if (stream) add_end(end, *stream, stream->length);
+  if (stream) add_end_fields(end, *stream, stream->length);
   switch (verdict) {
     case applies:
     case repeated: break;
-    case missing: return missing_stream();
+    case missing: return missing_stream_error();
     case differs: return stream_problem(api::Code::stream_conflict, settings_text(*stream, spelling));
     case closed: return stream_problem(api::Code::stream_conflict, "the stream is closed", end);
     case stale_seq:
@@ -386,7 +391,7 @@ Result<api::Response, api::Problem> stream_response(const StreamChange& change, 
                                                        " of the key's appends are waiting for the store");
   }
   api::Response response{.status = verdict == applies && known && change.data ? 200 : 204,
-                         .headers = browser_fields()};
+                         .headers = browser_safety_fields()};
   response.headers.insert(response.headers.end(), end.begin(), end.end());
   if (known) {
     response.headers.emplace_back("Producer-Epoch", epoch);
@@ -425,13 +430,13 @@ Result<StreamRead, api::Problem> parse_stream_read(const http::RequestHead& head
                           : live || is_browser ? events
                                                : catch_up,
                   .offset = std::string(query->get("offset").value_or("-1")),
-                  .cursor = plain_number(query->get("cursor").value_or("")).value_or(0),
+                  .cursor = parse_plain_number(query->get("cursor").value_or("")).value_or(0),
                   .if_none_match = std::string(http::find(head.fields, "if-none-match").value_or(""))};
   const auto last = read.mode == events ? http::find(head.fields, "last-event-id").value_or("") : "";
   if (!last.empty()) read.offset = last;
   if (last != last_event && !is_offset(read.offset))
     return stream_problem(api::Code::bad_offset, "the offset is not a valid stream offset");
-  if (auto validation_error = read_counts(*query, read)) return std::move(*validation_error);
+  if (auto validation_error = read_last_and_limit(*query, read)) return std::move(*validation_error);
   return read;
 }
 
@@ -445,12 +450,12 @@ bool has_stream_query(std::string_view target) {
 
 Result<std::int64_t, api::Problem> position_in(const StreamPtr& stream, std::string_view offset,
                                                WallTime now) {
-  if (!stream) return missing_stream();
+  if (!stream) return missing_stream_error();
   const auto named = parse_offset(offset);
   const std::int64_t start = stream->retention.start_at(now);
   if (!named) return offset == "now" ? stream->length : start;
-  const bool is_of_missing = named->id == 0 && named->position == 0;  // see StreamRead::empty_type
-  if (!is_of_missing && !stream->has_offset(named->id, named->position))
+  const bool is_of_missing_stream = named->id == 0 && named->position == 0;  // see StreamRead::empty_type
+  if (!is_of_missing_stream && !stream->has_offset(named->id, named->position))
     return stream_problem(api::Code::stream_gone,
                           "the offset belongs to another stream, to an earlier stream with this name, or to "
                           "appends that were undone by a restore");
@@ -468,7 +473,7 @@ BackwardSearch::BackwardSearch(const Stream& stream, std::int64_t count, WallTim
           start_,
           stream.length - (holds_json(stream.type) && count > 0 ? limits::stream_page_bytes / 4 : count))),
       until_(holds_text(stream.type) ? stream.length : from_),
-      ends_(count + 1) {
+      newlines_left_(count + 1) {
   if (count >= stream.length - start_) from_ = until_ = start_;
 }
 
@@ -481,10 +486,10 @@ std::optional<api::Problem> BackwardSearch::take(const Stream& stream, std::span
     until_ = from_;
     return std::nullopt;
   }
-  if (from_ + std::ssize(*bytes) < until_) return lost_part();
+  if (from_ + std::ssize(*bytes) < until_) return lost_data_error();
   for (; until_ > from_; --until_)
-    if ((*bytes)[static_cast<std::size_t>(until_ - from_ - 1)] == '\n' && --ends_ == 0) break;
-  from_ = ends_ == 0 ? until_ : std::max(start_, until_ - limits::stream_page_bytes);
+    if ((*bytes)[static_cast<std::size_t>(until_ - from_ - 1)] == '\n' && --newlines_left_ == 0) break;
+  from_ = newlines_left_ == 0 ? until_ : std::max(start_, until_ - limits::stream_page_bytes);
   if (stream.length - until_ <= limits::stream_last_bytes) return std::nullopt;
   return stream_problem(api::Code::bad_offset, "the requested last messages are larger than " +
                                                    print_size(limits::stream_last_bytes));
@@ -494,8 +499,8 @@ Result<api::Response, api::Problem> page_response(const Stream& stream, std::spa
                                                   std::int64_t from) {
   api::Response page{.content_type = "application/octet-stream",
                      .headers = {{"Stream-Type", stream.type}, {"Stream-Start", std::to_string(from)}}};
-  add_end(page.headers, stream, stream.length);
-  add_expiry(page.headers, stream);
+  add_end_fields(page.headers, stream, stream.length);
+  add_expiry_fields(page.headers, stream);
   char before = '\n';
   auto bytes = bytes_at(stream, chunks, from, before);
   if (!bytes) return bytes.error();
@@ -508,7 +513,7 @@ Result<api::Response, api::Problem> page_response(const Stream& stream, std::spa
 std::optional<StreamPage> parse_page(const http::ResponseHead& head) {
   const auto field = [&head](std::string_view name) { return http::find(head.fields, name).value_or(""); };
   const auto end = parse_offset(field("stream-next-offset"));
-  const auto start = plain_number(field("stream-start"));
+  const auto start = parse_plain_number(field("stream-start"));
   if (head.status != 200 || !end || !start) return std::nullopt;
   StreamPage page{{.id = end->id,
                    .type = std::string(field("stream-type")),
@@ -545,7 +550,7 @@ std::int64_t end_of_read(const StreamRead& read, const StreamPage& page) {
 api::Response read_response(const StreamRead& read, const StreamPage& page, std::int64_t until) {
   using enum StreamRead::Mode;
   const Stream& stream = page.stream;
-  api::Response response{.headers = browser_fields()};
+  api::Response response{.headers = browser_safety_fields()};
   api::Fields& fields = response.headers;
   fields.emplace_back("Content-Type", read.mode == events ? "text/event-stream" : stream.type);
   if (read.mode == events) {
@@ -555,8 +560,8 @@ api::Response read_response(const StreamRead& read, const StreamPage& page, std:
     return response;
   }
   fields.emplace_back("Content-Security-Policy", "sandbox");
-  add_end(fields, stream, until);
-  add_expiry(fields, stream);
+  add_end_fields(fields, stream, until);
+  add_expiry_fields(fields, stream);
   if (until == stream.length) fields.emplace_back("Stream-Up-To-Date", "true");
   if (read.mode == long_poll) fields.emplace_back("Stream-Cursor", std::to_string(read.cursor));
   if (read.mode == long_poll && page.bytes.empty()) response.status = 204;

@@ -48,7 +48,8 @@ struct StreamPath {
 
 // --- changes (sections 5.1 to 5.4)
 
-// The options that a request and the effect `append` have in common.
+// The options that a request and the effect `append` have in common. An effect is an action that the app
+// requests in its response.
 namespace option {
 inline constexpr api::Option seq{"seq", "Stream-Seq"}, ttl{"ttl", "Stream-TTL"},
     expires_at{"expires_at", "Stream-Expires-At"}, retention{"retention", "Ringside-Retention"};
@@ -120,8 +121,9 @@ class BackwardSearch {
   [[nodiscard]] std::optional<api::Problem> take(const Stream&, std::span<const Chunk>);
 
  private:
+  // The first retained byte, and the range that take() scans next.
   std::int64_t start_, from_, until_;
-  std::int64_t ends_;  // how many more newlines (message ends) the scan must find
+  std::int64_t newlines_left_;  // how many more newlines (message ends) the scan must find
 };
 
 // A range of a stream's bytes in their stored form, which the key's owner sends to the member that a reader

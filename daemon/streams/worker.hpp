@@ -31,7 +31,9 @@ class Worker final : public worker::FeatureWorker {
   StreamReaders readers;
 
  private:
+  // Adds the stage (a step in the handling of a request) that checks a live append.
   void choose_stages(worker::FeatureStages&) override;
+  // Replaces an app's response that has Ringside-Stream with that stream. Returns true if it did.
   [[nodiscard]] bool take_response(worker::HttpExchange&, worker::Response&) override;
   void drain() override { readers.drain(); }
 };

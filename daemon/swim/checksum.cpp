@@ -9,10 +9,10 @@
 namespace ringside::swim {
 namespace {
 
-void append_sized(std::string& text, std::string_view part) {
-  const auto size = static_cast<std::uint32_t>(part.size());
+void append_with_length(std::string& text, std::string_view field) {
+  const auto size = static_cast<std::uint32_t>(field.size());
   for (const int shift : {24, 16, 8, 0}) text += static_cast<char>(static_cast<unsigned char>(size >> shift));
-  text += part;
+  text += field;
 }
 
 void append_line(std::string& text, const ChecksumLine& line, bool with_labels) {
@@ -26,7 +26,7 @@ void append_line(std::string& text, const ChecksumLine& line, bool with_labels) 
   text += ';';
 }
 
-std::string node_text(std::span<const ChecksumLine> lines) {
+std::string ringpop_node_text(std::span<const ChecksumLine> lines) {
   std::string text;
   for (const ChecksumLine& line : lines) append_line(text, line, false);
   if (!text.empty()) text.pop_back();
@@ -35,7 +35,7 @@ std::string node_text(std::span<const ChecksumLine> lines) {
 
 // ringpop-go sorts whole lines, so port 30000 (":30000alive") comes before port 3000 (":3000alive"). The
 // input is sorted by address, which is usually the same order, so it is sorted again only if necessary.
-std::string go_text(std::span<const ChecksumLine> lines) {
+std::string ringpop_go_text(std::span<const ChecksumLine> lines) {
   std::string text;
   text.reserve(lines.size() * 48);
   std::vector<std::size_t> ends;
@@ -63,8 +63,8 @@ std::int32_t label_checksum(const ringpop::Labels& labels) {
   std::string text;
   for (const auto& [key, value] : labels) {
     text.clear();
-    append_sized(text, key);
-    append_sized(text, value);
+    append_with_length(text, key);
+    append_with_length(text, value);
     sum ^= ring::fingerprint32(text);
   }
   return static_cast<std::int32_t>(sum);
@@ -75,7 +75,7 @@ std::string checksum_text(std::vector<ChecksumLine> lines, ChecksumDialect diale
                 [](const ChecksumLine& line) { return line.standing.status == ringpop::Status::tombstone; });
   if (!std::ranges::is_sorted(lines, {}, &ChecksumLine::address))
     std::ranges::sort(lines, {}, &ChecksumLine::address);
-  return dialect == ChecksumDialect::go ? go_text(lines) : node_text(lines);
+  return dialect == ChecksumDialect::go ? ringpop_go_text(lines) : ringpop_node_text(lines);
 }
 
 std::uint32_t checksum_of(std::vector<ChecksumLine> lines, ChecksumDialect dialect) {

@@ -9,17 +9,19 @@
 namespace ringside::swim {
 namespace {
 
-constexpr std::int64_t one = 65536;
-// Fixed-point decay factors: item i is `one` * 2^(-i/16), what is left after i sixteenths of a half-life.
-constexpr std::array<std::int64_t, 16> decay{65536, 62757, 60097, 57549, 55109, 52773, 50535, 48393,
-                                             46341, 44376, 42495, 40693, 38968, 37316, 35734, 34219};
-constexpr int steps = static_cast<int>(decay.size());  // decay steps in one half-life
-constexpr std::int64_t halvings_max = 32;              // the score is 0 after this many half-lives
+constexpr std::int64_t fixed_point_one = 65536;
+// Fixed-point decay factors: item i is `fixed_point_one` * 2^(-i/16), what is left after i sixteenths of a
+// half-life.
+constexpr std::array<std::int64_t, 16> decay_factors{65536, 62757, 60097, 57549, 55109, 52773, 50535, 48393,
+                                                     46341, 44376, 42495, 40693, 38968, 37316, 35734, 34219};
+constexpr int steps_per_half_life = static_cast<int>(decay_factors.size());  // decay steps in one half-life
+constexpr std::int64_t halvings_max = 32;  // the score is 0 after this many half-lives
 
-int after(int points, std::int64_t sixteenths) {
-  const std::int64_t halvings = sixteenths / steps;
+int decayed_points(int points, std::int64_t sixteenths) {
+  const std::int64_t halvings = sixteenths / steps_per_half_life;
   if (halvings >= halvings_max) return 0;
-  const std::int64_t left = points * decay.at(static_cast<std::size_t>(sixteenths % steps)) / one;
+  const std::int64_t left =
+      points * decay_factors.at(static_cast<std::size_t>(sixteenths % steps_per_half_life)) / fixed_point_one;
   return static_cast<int>(left >> halvings);
 }
 
@@ -27,7 +29,8 @@ int after(int points, std::int64_t sixteenths) {
 
 int DampScore::at(Instant now) const {
   if (now <= as_of_) return points_;
-  return after(points_, (now - as_of_) * steps / std::max<Duration>(half_life_, Millis(1)));
+  return decayed_points(points_,
+                        (now - as_of_) * steps_per_half_life / std::max<Duration>(half_life_, Millis(1)));
 }
 
 void DampScore::raise_to(Instant now, int points) {
@@ -37,14 +40,15 @@ void DampScore::raise_to(Instant now, int points) {
 
 Instant DampScore::falls_to(int points) const {
   std::int64_t sixteenths = 0;
-  while (after(points_, sixteenths) > std::max(points, 0)) ++sixteenths;
+  while (decayed_points(points_, sixteenths) > std::max(points, 0)) ++sixteenths;
   // Rounds up, because at() rounds the elapsed time down and must see the lower score at the returned time.
   const Duration wait =
-      (std::max<Duration>(half_life_, Millis(1)) * sixteenths + Duration(steps - 1)) / steps;
+      (std::max<Duration>(half_life_, Millis(1)) * sixteenths + Duration(steps_per_half_life - 1)) /
+      steps_per_half_life;
   return as_of_ + wait;
 }
 
-void FlapMemory::returned(Instant now, std::string_view name) {
+void FlapMemory::record_return(Instant now, std::string_view name) {
   auto at = scores_.find(name);
   if (at == scores_.end()) {
     std::erase_if(scores_, [&](const auto& item) { return item.second.at(now) == 0; });

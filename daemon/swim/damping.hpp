@@ -26,6 +26,7 @@ class DampScore {
   explicit DampScore(Millis half_life) : half_life_(half_life) {}
   void add(Instant now, int points) { raise_to(now, at(now) + points); }
   void raise_to(Instant now, int points);  // never lowers the score
+  // The score after decaying until `now`.
   [[nodiscard]] int at(Instant now) const;
   // Returns when the score will have decayed to `points`. The precision is a sixteenth of the half-life.
   [[nodiscard]] Instant falls_to(int points) const;
@@ -41,7 +42,7 @@ class FlapMemory {
  public:
   FlapMemory(Millis half_life, std::size_t names_max) : half_life_(half_life), names_max_(names_max) {}
   // Records that the member has re-entered the ring.
-  void returned(Instant now, std::string_view name);
+  void record_return(Instant now, std::string_view name);
   [[nodiscard]] int score(Instant now, std::string_view name) const;
 
  private:

@@ -41,8 +41,9 @@ class DeathProbe {
   // Returns the next step after a ping. If no helper exists (`alone`), two refused pings prove the death.
   [[nodiscard]] Next on_ping(Instant now, PingResult result, bool alone);
   void ask(std::size_t helpers);  // records the number of ping-reqs sent; at least one
-  [[nodiscard]] Next on_helper(HelperReport says);
+  [[nodiscard]] Next on_helper(HelperReport report);
   [[nodiscard]] Instant next_ping() const { return next_ping_; }  // `never` unless on_ping() said to wait
+  // Call when the next ping is sent.
   void pinging() { next_ping_ = never; }
 
   [[nodiscard]] std::uint64_t number() const { return number_; }  // matches responses to this probe
@@ -55,14 +56,14 @@ class DeathProbe {
   static constexpr Duration end_pause = Millis(3);  // lets an exiting process finish before the next ping
 
  private:
-  [[nodiscard]] Next pause(Instant now, Duration);
+  [[nodiscard]] Next wait_before_next_ping(Instant now, Duration);
 
   std::uint64_t number_;
   std::int64_t incarnation_;
   Instant next_ping_ = never;
   int pings_ = 0, refusals_ = 0;
-  std::size_t left_ = 0;  // helpers that have not responded yet
-  int helpers_ = 0;       // helpers that were asked, except those that refused this node's connection
+  std::size_t pending_helpers_ = 0;  // helpers that have not responded yet
+  int helpers_ = 0;  // helpers that were asked, except those that refused this node's connection
   int refused_helpers_ = 0, silent_helpers_ = 0;
   bool any_helper_missed_target_ = false;
 };

@@ -20,7 +20,7 @@ bool Dissemination::set_limit(int factor, std::size_t pingable) {
 
 void Dissemination::record(ringpop::Change change) {
   std::string address = change.address;
-  changes_.insert_or_assign(std::move(address), Recorded{std::move(change), ++last_serial_});
+  changes_.insert_or_assign(std::move(address), PendingChange{std::move(change), ++last_serial_});
 }
 
 void Dissemination::forget(std::string_view address) {

@@ -47,12 +47,12 @@ class Dissemination {
   [[nodiscard]] int limit() const { return limit_; }
 
  private:
-  struct Recorded {
+  struct PendingChange {
     ringpop::Change change;
     std::uint64_t serial;
     int sends = 0;
   };
-  using Changes = std::map<std::string, Recorded, std::less<>>;  // by address
+  using Changes = std::map<std::string, PendingChange, std::less<>>;  // by address
   Changes::iterator count_send(Changes::iterator at);  // erases `at` after limit_ sends; returns next item
 
   Changes changes_;
@@ -72,7 +72,7 @@ class UrgentGossip {
     if (due_ == never) due_ = std::max(now, quiet_until_);
   }
   [[nodiscard]] Instant next_deadline() const { return due_; }
-  void take(Instant now) {  // call at next_deadline(), when the changes are sent
+  void on_sent(Instant now) {  // call at next_deadline(), when the changes are sent
     due_ = never;
     quiet_until_ = now + period_;
   }
@@ -87,20 +87,20 @@ class UrgentGossip {
 // decision 0049).
 class FullSyncs {
  public:
-  // `at_once`: how many lists may be sent in a burst, as when many members start together. After a burst, the
-  // interval between two lists is `pause` times the number of rows in the list.
-  FullSyncs(int at_once, Millis pause) : at_once_(at_once), pause_(pause) {}
+  // `burst_size`: how many lists may be sent in a burst, as when many members start together. After a burst,
+  // the interval between two lists is `pause` times the number of rows in the list.
+  FullSyncs(int burst_size, Millis pause) : burst_size_(burst_size), pause_(pause) {}
 
   bool may_send(Instant now, std::size_t rows) {
     const Duration pause = static_cast<int>(rows) * pause_;
     const Instant refilled_at = std::max(refilled_at_, now) + pause;
-    if (refilled_at > now + at_once_ * pause) return false;
+    if (refilled_at > now + burst_size_ * pause) return false;
     refilled_at_ = refilled_at;
     return true;
   }
 
  private:
-  int at_once_;
+  int burst_size_;
   Millis pause_;
   Instant refilled_at_{};  // when a full burst is allowed again; each list sent moves this time forward
 };

@@ -27,40 +27,41 @@ class HealClock {
       : period_(std::max(config.heal.period, Millis(1))),
         lonely_period_(config.heal.lonely_period),
         base_probability_(config.heal_base_probability) {}
-  void start(Instant now) { next_ = now + period_; }
-  [[nodiscard]] Instant next_deadline() const { return next_; }
+  void start(Instant now) { next_check_ = now + period_; }
+  [[nodiscard]] Instant next_deadline() const { return next_check_; }
   // Call at next_deadline(). Returns whether to check now. `members`: live members, including this node.
-  bool take(Instant now, std::size_t members, Rng& rng) {
+  bool should_check_now(Instant now, std::size_t members, Rng& rng) {
     if (lonely_since_) {
-      const Duration slower = (now - *lonely_since_) / 10;
-      next_ = now + std::clamp<Duration>(slower, lonely_period_, std::max(lonely_period_, period_));
+      const Duration backoff = (now - *lonely_since_) / 10;
+      next_check_ = now + std::clamp<Duration>(backoff, lonely_period_, std::max(lonely_period_, period_));
       return true;
     }
-    next_ = now + period_;
-    const std::size_t of = std::max({std::size_t{1}, members, hosts_});
-    return rng.below(of) < static_cast<std::size_t>(std::max(base_probability_, 0));
+    next_check_ = now + period_;
+    const std::size_t cluster_size = std::max({std::size_t{1}, members, seed_count_});
+    return rng.below(cluster_size) < static_cast<std::size_t>(std::max(base_probability_, 0));
   }
   void set_lonely(Instant now, bool lonely) {
-    if (next_ == never || lonely_period_ == Millis{} || lonely == lonely_since_.has_value()) return;
+    if (next_check_ == never || lonely_period_ == Millis{} || lonely == lonely_since_.has_value()) return;
     if (!lonely) return lonely_since_.reset();
     lonely_since_ = now;
-    next_ = std::min(next_, now + lonely_period_);
+    next_check_ = std::min(next_check_, now + lonely_period_);
   }
+  // Whether this member sees more faulty peers than live ones.
   [[nodiscard]] bool lonely() const { return lonely_since_.has_value(); }
   // Call after a heal has suspected members. They will refute soon, so a lonely member retries the merge
   // early.
-  void repaired(Instant now) {
-    if (lonely_since_) next_ = std::min<Instant>(next_, now + Millis(300));
+  void on_suspicions_sent(Instant now) {
+    if (lonely_since_) next_check_ = std::min<Instant>(next_check_, now + Millis(300));
   }
-  void saw_hosts(std::size_t hosts) { hosts_ = hosts; }  // records the number of seeds
+  void set_seed_count(std::size_t hosts) { seed_count_ = hosts; }  // records the number of seeds
 
  private:
   Millis period_;
   Millis lonely_period_;
   std::optional<Instant> lonely_since_;
   int base_probability_;
-  std::size_t hosts_ = 0;
-  Instant next_ = never;
+  std::size_t seed_count_ = 0;
+  Instant next_check_ = never;
 };
 
 }  // namespace ringside::swim

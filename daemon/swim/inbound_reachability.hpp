@@ -30,13 +30,14 @@ class InboundReachability {
 
   // Schedules a check as soon as possible, but no earlier than `pause` after the previous check ended.
   void request(Instant now) {
-    if (enabled_ && next_ == never && left_ == 0) next_ = std::max(now, ended_ + pause);
+    if (enabled_ && next_check_ == never && pending_helpers_ == 0)
+      next_check_ = std::max(now, last_check_end_ + pause);
   }
   // Called when the address changes. The old verdict applies until a helper has reached the new address.
-  void moved(Instant now) {
+  void on_address_changed(Instant now) {
     abort_check();
-    judged_ = false;
-    if (enabled_) next_ = now;
+    has_verdict_ = false;
+    if (enabled_) next_check_ = now;
   }
   void stop() {
     abort_check();
@@ -44,35 +45,35 @@ class InboundReachability {
   }
   // Call when a ping from this node times out. The network may be at fault, so the helpers' timeouts so far
   // are discarded.
-  void own_ping_failed() { silences_ = 0; }
-  [[nodiscard]] Instant next_deadline() const { return next_; }
+  void own_ping_failed() { timed_out_checks_ = 0; }
+  [[nodiscard]] Instant next_deadline() const { return next_check_; }
 
   // Starts a check at next_deadline() and returns its number. With no helpers, the check is retried later.
   std::uint64_t begin(Instant now, std::size_t helpers) {
-    assert(left_ == 0);
-    next_ = helpers == 0 ? now + pause : never;
-    left_ = helpers;
-    reached_ = refused_ = silent_ = false;
-    return ++number_;
+    assert(pending_helpers_ == 0);
+    next_check_ = helpers == 0 ? now + pause : never;
+    pending_helpers_ = helpers;
+    any_reached_ = any_refused_ = any_timed_out_ = false;
+    return ++check_number_;
   }
   // Records a helper's report. Returns the verdict if it is the first one or has changed, else nullopt.
-  [[nodiscard]] std::optional<Verdict> on_helper(Instant now, std::uint64_t check, HelperReport says) {
-    if (check != number_ || left_ == 0) return std::nullopt;
-    --left_;
-    reached_ = reached_ || says == HelperReport::reachable;
-    refused_ = refused_ || says == HelperReport::refused;
-    silent_ = silent_ || says == HelperReport::unreachable;
-    if (!reached_ && left_ > 0) return std::nullopt;
-    left_ = 0;
-    ended_ = now;
-    silences_ = reached_ ? 0 : silences_ + (silent_ ? 1 : 0);
-    const bool is_sure = reached_ || refused_ || silences_ >= silences_wanted;
-    const bool is_news = is_sure && (!judged_ || unreachable_ == reached_);
+  [[nodiscard]] std::optional<Verdict> on_helper(Instant now, std::uint64_t check, HelperReport report) {
+    if (check != check_number_ || pending_helpers_ == 0) return std::nullopt;
+    --pending_helpers_;
+    any_reached_ = any_reached_ || report == HelperReport::reachable;
+    any_refused_ = any_refused_ || report == HelperReport::refused;
+    any_timed_out_ = any_timed_out_ || report == HelperReport::unreachable;
+    if (!any_reached_ && pending_helpers_ > 0) return std::nullopt;
+    pending_helpers_ = 0;
+    last_check_end_ = now;
+    timed_out_checks_ = any_reached_ ? 0 : timed_out_checks_ + (any_timed_out_ ? 1 : 0);
+    const bool is_sure = any_reached_ || any_refused_ || timed_out_checks_ >= timed_out_checks_needed;
+    const bool is_news = is_sure && (!has_verdict_ || unreachable_ == any_reached_);
     if (is_sure) {
-      unreachable_ = !reached_;
-      judged_ = true;
+      unreachable_ = !any_reached_;
+      has_verdict_ = true;
     }
-    if (!reached_) next_ = now + pause;
+    if (!any_reached_) next_check_ = now + pause;
     if (!is_news) return std::nullopt;
     return unreachable_ ? Verdict::unreachable : Verdict::reachable;
   }
@@ -82,23 +83,24 @@ class InboundReachability {
   static constexpr Duration pause = std::chrono::seconds(1);  // minimum time between two checks
 
  private:
-  static constexpr int silences_wanted = 3;
+  static constexpr int timed_out_checks_needed = 3;
 
   void abort_check() {
-    next_ = never;
-    left_ = 0;
-    ++number_;
-    silences_ = 0;
+    next_check_ = never;
+    pending_helpers_ = 0;
+    ++check_number_;
+    timed_out_checks_ = 0;
   }
 
   bool enabled_;
-  Instant next_ = never;
-  Instant ended_{};  // end of the last check
-  std::uint64_t number_ = 0;
-  std::size_t left_ = 0;                                     // helpers that have not answered
-  bool reached_ = false, refused_ = false, silent_ = false;  // what helpers of this check have reported
-  int silences_ = 0;                                         // consecutive checks with a timeout
-  bool judged_ = false;
+  Instant next_check_ = never;
+  Instant last_check_end_{};  // end of the last check
+  std::uint64_t check_number_ = 0;
+  std::size_t pending_helpers_ = 0;  // helpers that have not answered
+  bool any_reached_ = false, any_refused_ = false,
+       any_timed_out_ = false;  // what helpers of this check have reported
+  int timed_out_checks_ = 0;    // consecutive checks with a timeout
+  bool has_verdict_ = false;
   bool unreachable_ = false;
 };
 

@@ -24,11 +24,11 @@ void Joiner::set_seeds(Instant now, std::string_view self, std::span<const std::
   if (!began_) began_ = now;
   std::vector<std::string> listed;
   for (const std::string& address : seeds) {
-    const bool twice = std::ranges::count(listed, address) > 0;
+    const bool is_duplicate = std::ranges::count(listed, address) > 0;
     results_.named_ourselves = results_.named_ourselves || address == self;
-    if (address != self && !twice) listed.push_back(address);
+    if (address != self && !is_duplicate) listed.push_back(address);
   }
-  if (active() && listed == listed_) return;
+  if (active() && listed == listed_addresses_) return;
 
   std::vector<Seed> fresh;
   for (const std::string& address : listed) {
@@ -38,7 +38,7 @@ void Joiner::set_seeds(Instant now, std::string_view self, std::span<const std::
         {address, host_of(address) == host_of(self), in_flight ? SeedState::asked : SeedState::untried});
   }
   seeds_ = std::move(fresh);
-  listed_ = std::move(listed);
+  listed_addresses_ = std::move(listed);
   if (seeds_.empty()) {
     phase_ = Phase::idle;
   } else if (count(SeedState::asked) > 0) {
@@ -80,11 +80,12 @@ std::vector<std::string> Joiner::take_group(Rng& rng) {
     if (seed.state == SeedState::untried) untried.push_back(&seed);
   }
   rng.shuffle(std::span(untried));
-  const auto most = static_cast<std::size_t>((wanted() - count(SeedState::joined)) * parallelism_);
+  const auto group_size =
+      static_cast<std::size_t>((responses_needed() - count(SeedState::joined)) * parallelism_);
   std::vector<std::string> group;
   for (const bool same_host : {false, true}) {  // seeds on other hosts are asked first
     for (Seed* seed : untried) {
-      if (seed->same_host != same_host || group.size() == most) continue;
+      if (seed->same_host != same_host || group.size() == group_size) continue;
       seed->state = SeedState::asked;
       group.push_back(seed->address);
     }
@@ -114,7 +115,7 @@ Joiner::Step Joiner::on_own_address(Instant now, Rng& rng, std::string_view addr
 Joiner::Step Joiner::check_progress(Instant now, Rng& rng) {
   Step step;
   step.joined = count(SeedState::joined);
-  step.complete = step.joined >= wanted();  // also true if no seed is left: this node is alone
+  step.complete = step.joined >= responses_needed();  // also true if no seed is left: this node is alone
   if (!step.complete && count(SeedState::asked) > 0) return step;
 
   const bool round_over = count(SeedState::untried) == 0;
@@ -147,7 +148,7 @@ int Joiner::count(SeedState state) const {
   return static_cast<int>(std::ranges::count(seeds_, state, &Seed::state));
 }
 
-int Joiner::wanted() const {
+int Joiner::responses_needed() const {
   return std::min(join_size_, static_cast<int>(seeds_.size()));
 }
 

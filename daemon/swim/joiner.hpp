@@ -38,6 +38,7 @@ class Joiner {
   void offer(Instant now, std::string_view self, std::string_view address, std::size_t seeds_max);
   // Ends the join early. Call it when this node has obtained a member list in another way.
   void stop() { phase_ = Phase::idle; }
+  // Whether the seed was added by offer().
   [[nodiscard]] bool was_offered(std::string_view address) const;
 
   [[nodiscard]] bool active() const { return phase_ != Phase::idle; }
@@ -71,7 +72,7 @@ class Joiner {
   Step check_progress(Instant now, Rng& rng);
   void back_off(Instant now, Rng& rng);
   [[nodiscard]] int count(SeedState state) const;
-  [[nodiscard]] int wanted() const;
+  [[nodiscard]] int responses_needed() const;
   Seed* find(std::string_view address);
 
   int join_size_, parallelism_;
@@ -79,8 +80,9 @@ class Joiner {
   Phase phase_ = Phase::idle;
   std::optional<Instant> began_;
   int rounds_ = 0;
-  std::vector<std::string> listed_;  // addresses given to set_seeds(), without duplicates and this node
-  std::vector<Seed> seeds_;          // listed_ and the offered peers
+  std::vector<std::string>
+      listed_addresses_;     // addresses given to set_seeds(), without duplicates and this node
+  std::vector<Seed> seeds_;  // listed_addresses_ and the offered peers
   Instant next_group_ = never;
   Millis backoff_cap_{0};
   Joining results_;
@@ -93,24 +95,25 @@ class Joiner {
 // different checksum. Fetched changes are not gossiped.
 class CatchUp {
  public:
-  CatchUp(bool enabled, Duration period) : enabled_(enabled), left_(enabled ? 8 : 0), period_(period) {}
+  CatchUp(bool enabled, Duration period)
+      : enabled_(enabled), fetches_left_(enabled ? 8 : 0), period_(period) {}
 
   void start(Instant now) {  // call when the join is complete
     ends_at_ = now + 50 * period_;
-    grew(now);
+    on_list_grew(now);
   }
-  void grew(Instant now) {  // call when a member is added to the list
+  void on_list_grew(Instant now) {  // call when a member is added to the list
     calm_since_ = now;
-    if (now < ends_at_ && left_ > 0) plan(now);
+    if (now < ends_at_ && fetches_left_ > 0) schedule_fetch(now);
   }
-  void differs(Instant now) {  // call when a peer reports a different checksum
-    if (enabled_ && now < ends_at_ && now - calm_since_ >= 5 * period_) plan(now);
+  void on_checksum_differs(Instant now) {  // call when a peer reports a different checksum
+    if (enabled_ && now < ends_at_ && now - calm_since_ >= 5 * period_) schedule_fetch(now);
   }
-  [[nodiscard]] Instant next_deadline() const { return next_; }
-  void take() {  // call at next_deadline(), when a peer is asked for its list
-    calm_since_ = next_;
-    next_ = never;
-    --left_;
+  [[nodiscard]] Instant next_deadline() const { return next_fetch_; }
+  void on_fetch_started() {  // call at next_deadline(), when a peer is asked for its list
+    calm_since_ = next_fetch_;
+    next_fetch_ = never;
+    --fetches_left_;
   }
 
   // The peer that was asked last. It is skipped next time, because it takes two different peers to vouch for
@@ -118,16 +121,16 @@ class CatchUp {
   std::string last_peer;
 
  private:
-  void plan(Instant now) {
-    if (next_ == never) next_ = now + Millis(300);
+  void schedule_fetch(Instant now) {
+    if (next_fetch_ == never) next_fetch_ = now + Millis(300);
   }
 
   bool enabled_;
-  int left_;  // how many more fetches grew() may schedule
+  int fetches_left_;  // how many more fetches on_list_grew() may schedule
   Duration period_;
   Instant ends_at_ = Instant::min();
   Instant calm_since_{};  // when the list last grew or was last fetched
-  Instant next_ = never;
+  Instant next_fetch_ = never;
 };
 
 }  // namespace ringside::swim

@@ -36,16 +36,16 @@ class LeftMembers {
   [[nodiscard]] std::optional<std::string> take_ping(Instant now);
   void end_ping() { --in_flight_; }
 
-  // These two record the result of a regular probe or a separate ping. failed() returns true if the member
-  // should be forgotten.
-  void answered(Instant now, std::string_view address);
-  [[nodiscard]] bool failed(Instant now, std::string_view address);
-  // Call after a missed ping, before failed(). Returns true if the member is still within
+  // These two record the result of a regular probe or a separate ping. on_ping_failed() returns true if the
+  // member should be forgotten.
+  void on_ping_answered(Instant now, std::string_view address);
+  [[nodiscard]] bool on_ping_failed(Instant now, std::string_view address);
+  // Call after a missed ping, before on_ping_failed(). Returns true if the member is still within
   // Config::left_member_max_wait and so gets another ping.
   [[nodiscard]] bool may_retry_ping(Instant now, std::string_view address);
   // Call when a connection to the member has failed. The member may have exited, so it is pinged soon.
-  void doubt(Instant now, std::string_view address);
-  void doubt_all(Instant now);
+  void ping_soon(Instant now, std::string_view address);
+  void ping_all_soon(Instant now);
   // Call when the member has sent a request. If it was silent, a network partition may have ended, so it is
   // pinged immediately.
   void heard_from(Instant now, std::string_view address);
@@ -60,7 +60,7 @@ class LeftMembers {
     left,     // is draining, has exited, or has no labels
     gone,     // has said goodbye (Node::say_goodbye)
   };
-  struct Left {
+  struct LeftMember {
     std::int64_t incarnation = 0;
     Kind kind = Kind::left;
     Instant next_ping = never;  // the next separate ping; `never` if none is scheduled or one is in flight
@@ -68,13 +68,14 @@ class LeftMembers {
     // When the current series of missed pings began; `never` if there is none.
     Instant misses_since = never;
   };
-  void restart(Instant now, Left&) const;
+  void reset_timers(Instant now, LeftMember&) const;
 
   Millis max_wait_;
-  Millis pause_;          // interval between separate pings
-  Millis gossips_limit_;  // silence allowed for Kind::gossips, which may just be cut off
-  Millis left_limit_;     // silence allowed for the other kinds
-  boost::container::flat_map<std::string, Left, std::less<>> left_;  // flat: next_deadline() scans it often
+  Millis ping_interval_;            // interval between separate pings
+  Millis gossiping_silence_limit_;  // silence allowed for Kind::gossips, which may just be cut off
+  Millis left_silence_limit_;       // silence allowed for the other kinds
+  boost::container::flat_map<std::string, LeftMember, std::less<>>
+      members_;  // flat: next_deadline() scans it often
   std::size_t in_flight_ = 0;
 };
 

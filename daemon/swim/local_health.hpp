@@ -30,24 +30,24 @@ class LocalHealth {
 // paper.
 class PauseDetector {
  public:
-  PauseDetector(Instant now, Duration tolerance) : last_(now), tolerance_(tolerance) {}
+  PauseDetector(Instant now, Duration tolerance) : last_input_at_(now), tolerance_(tolerance) {}
   // Call for each input of the node. `due` is the latest time at which the node expected an input. Returns
   // how late this input is; zero if within the tolerance.
-  Duration late(Instant now, Instant due) {
-    const Instant expected = std::max(last_, due);
-    last_ = now;
+  Duration measure_lateness(Instant now, Instant due) {
+    const Instant expected = std::max(last_input_at_, due);
+    last_input_at_ = now;
     const Duration late = now > expected ? now - expected : Duration{};
     if (late <= tolerance_) return Duration{};
-    resumed_ = now;
+    resumed_at_ = now;
     return late;
   }
   // Whether the process was paused after `sent`. If so, the failure of a call sent then proves nothing.
-  [[nodiscard]] bool paused_since(Instant sent) const { return sent < resumed_; }
+  [[nodiscard]] bool paused_since(Instant sent) const { return sent < resumed_at_; }
 
  private:
-  Instant last_;
+  Instant last_input_at_;
   Duration tolerance_;
-  Instant resumed_ = Instant::min();
+  Instant resumed_at_ = Instant::min();
 };
 
 }  // namespace ringside::swim

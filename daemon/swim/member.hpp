@@ -26,6 +26,7 @@ struct Member {
   bool has_left = false;         // left on purpose, so its tombstone does not indicate a failure
 };
 
+// Returns the fields that decide which of two changes about the member wins.
 [[nodiscard]] inline Standing standing(const Member& member) {
   return {member.status, member.incarnation, member.label_checksum};
 }
@@ -38,6 +39,7 @@ struct Member {
 // A member that has status `leave` but is still running uses this label to say why it is out of the ring. A
 // member that leaves for good does not set it.
 inline constexpr const char* app_label = "__app";
+// The values of app_label.
 inline constexpr const char* app_is_down = "down";
 inline constexpr const char* app_is_absent = "none";
 inline constexpr const char* is_damped = "damped";

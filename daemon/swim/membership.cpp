@@ -11,7 +11,7 @@ namespace ringside::swim {
 
 namespace {
 
-constexpr std::size_t live_share = 8;  // an eighth of the list is reserved for live members
+constexpr std::size_t live_reserve_divisor = 8;  // an eighth of the list is reserved for live members
 
 App app_of(const ringpop::Labels& labels) {
   const std::string_view word = label_of(labels, app_label);
@@ -56,10 +56,10 @@ Applied Membership::apply(std::span<const ringpop::Change> changes, std::int64_t
         break;
       case Verdict::apply:
         if (known == nullptr) {
-          if (!may_enter(change, applied.newcomers >= newcomers_max, applied.refused)) break;
+          if (!may_add_member(change, applied.newcomers >= newcomers_max, applied.refused)) break;
           ++applied.newcomers;
         }
-        write(change, incoming, newcomers, applied);
+        write_row(change, incoming, newcomers, applied);
         break;
     }
   }
@@ -67,10 +67,10 @@ Applied Membership::apply(std::span<const ringpop::Change> changes, std::int64_t
   return applied;
 }
 
-bool Membership::may_enter(const ringpop::Change& change, bool too_many, ChangesRefused& refused) const {
+bool Membership::may_add_member(const ringpop::Change& change, bool too_many, ChangesRefused& refused) const {
   // Dead members may fill only part of the list, so that there is room left for live members.
   const std::size_t room =
-      members_max_ - (still_gossips(change.status, change.labels) ? 0 : members_max_ / live_share);
+      members_max_ - (still_gossips(change.status, change.labels) ? 0 : members_max_ / live_reserve_divisor);
   if (!dialable(change.address)) {
     ++refused.bad_address;
   } else if (rows_.size() >= room) {
@@ -84,7 +84,7 @@ bool Membership::may_enter(const ringpop::Change& change, bool too_many, Changes
   return false;
 }
 
-void Membership::count(const Member& member, int sign) {
+void Membership::update_counts(const Member& member, int sign) {
   const auto step = static_cast<std::size_t>(sign);
   if (reachable(member.status)) pingable_count_ += step;
   if (still_gossips(member.status, member.labels)) living_count_ += step;
@@ -114,13 +114,13 @@ std::vector<std::string> Membership::rows_to_evict_for(std::span<const ringpop::
   return found;
 }
 
-void Membership::write(const ringpop::Change& change, const Standing& incoming, Newcomers newcomers,
-                       Applied& applied) {
+void Membership::write_row(const ringpop::Change& change, const Standing& incoming, Newcomers newcomers,
+                           Applied& applied) {
   Rows::Row* const known = rows_.find(change.address);
   const bool is_new = known == nullptr;
   auto& [address, row] = is_new ? rows_.add(change.address) : *known;
   if (is_new) row.unverified = !is_vouched(change, newcomers);
-  if (!is_new) count(row, -1);
+  if (!is_new) update_counts(row, -1);
   const bool is_in = reachable(change.status);
   const bool was_in_ring = !is_new && in_ring(row);
   const bool moves_points = name_of(address, row.labels) != name_of(address, change.labels) ||
@@ -135,7 +135,7 @@ void Membership::write(const ringpop::Change& change, const Standing& incoming, 
   const bool was_unreachable = !is_new && says_unreachable(row);
   applied.updates.push_back(
       {&change, is_new ? std::nullopt : std::optional(row.status), was_given_up && is_in});
-  const bool raised = row.incarnation != change.incarnation;
+  const bool has_new_incarnation = row.incarnation != change.incarnation;
   row = {.status = change.status,
          .label_checksum = incoming.label_checksum,
          .incarnation = change.incarnation,
@@ -148,11 +148,11 @@ void Membership::write(const ringpop::Change& change, const Standing& incoming, 
                          : change.status == ringpop::Status::tombstone && row.has_left};
   applied.updates.back().says_unreachable = !was_unreachable && says_unreachable(row);
 
-  count(row, 1);
+  update_counts(row, 1);
   if (row.unverified) return;  // an unverified member is not in the ring, so the ring is unchanged
   if (was_in_ring != is_in || (is_in && moves_points)) {
     applied.ring_changed = true;
-  } else if (is_in && raised && shares_its_name(address, name_of(address, row.labels))) {
+  } else if (is_in && has_new_incarnation && shares_its_name(address, name_of(address, row.labels))) {
     applied.ring_changed = true;  // among members with the same name, the highest incarnation wins
   }
 }
@@ -182,7 +182,7 @@ void Membership::move_self(const std::string& address, std::int64_t incarnation)
   const Member present = *me_;
   // The old row must override the peers' copies. `faulty` does not override `leave`, but `tombstone` does.
   me_->status = reachable(present.status) ? ringpop::Status::faulty : ringpop::Status::tombstone;
-  count(*me_, 1);
+  update_counts(*me_, 1);
   me_ = &rows_.add(address).member;
   *me_ = present;
   me_->incarnation = incarnation;
@@ -203,7 +203,7 @@ void Membership::hold_place(std::string_view address) {
   row->member.holds_place = true;
 }
 
-bool Membership::give_up_places(std::string_view name) {
+bool Membership::release_held_places(std::string_view name) {
   bool changed = false;
   for (auto& [address, member] : rows_) {
     if (!member.holds_place || name_of(address, member.labels) != name) continue;
@@ -214,7 +214,7 @@ bool Membership::give_up_places(std::string_view name) {
 }
 
 // Smooths the round-trip time as TCP does (RFC 6298 section 2): each sample after the first has weight 1/8.
-void Membership::measured(std::string_view address, Duration took) {
+void Membership::record_round_trip(std::string_view address, Duration took) {
   constexpr std::int64_t most = std::numeric_limits<std::uint32_t>::max();
   Rows::Row* const row = rows_.find(address);
   if (row == nullptr) return;
@@ -227,7 +227,7 @@ void Membership::measured(std::string_view address, Duration took) {
 void Membership::evict(std::string_view address) {
   Rows::Row* const row = rows_.find(address);
   assert(row != nullptr && address != self_);
-  count(row->member, -1);
+  update_counts(row->member, -1);
   rows_.remove(*row);
   cache_.reset();
 }
@@ -242,7 +242,7 @@ bool Membership::pingable(std::string_view address) const {
   return member != nullptr && member != me_ && reachable(member->status);
 }
 
-std::vector<const std::string*> Membership::pingable_but(std::string_view address) const {
+std::vector<const std::string*> Membership::pingable_except(std::string_view address) const {
   std::vector<const std::string*> found;
   for (const auto& [other, member] : rows_) {
     if (other != address && &member != me_ && reachable(member.status)) found.push_back(&other);

@@ -74,6 +74,7 @@ struct Update {  // a change that apply() has accepted; `change` points into the
   bool says_unreachable = false;          // the member has just begun to report itself unreachable
 };
 
+// The result of Membership::apply().
 struct Applied {
   std::vector<Update> updates;
   std::size_t newcomers = 0;
@@ -104,11 +105,12 @@ class Membership {
                 Newcomers newcomers = Newcomers::vouched);
   // Marks the member as verified, which allows it to own keys. Returns whether the ring changed.
   bool verify(std::string_view address);
-  // Keeps a dead member in the ring until give_up_places() is called with its name, so its keys don't move.
+  // Keeps a dead member in the ring until release_held_places() is called with its name, so its keys don't
+  // move.
   void hold_place(std::string_view address);
-  bool give_up_places(std::string_view name);  // returns whether the ring changed
+  bool release_held_places(std::string_view name);  // returns whether the ring changed
   // Records the round-trip time of a ping. Ignores an unknown address.
-  void measured(std::string_view address, Duration took);
+  void record_round_trip(std::string_view address, Duration took);
   // Changes this node's row, with a higher incarnation. Returns whether the ring changed.
   bool set_self(ringpop::Status status, std::int64_t incarnation, const ringpop::Labels& labels);
   // Moves this node to an address that is not in the list yet. The old row becomes faulty, or a tombstone if
@@ -125,7 +127,7 @@ class Membership {
   [[nodiscard]] const Member* find(std::string_view address) const;
   [[nodiscard]] bool pingable(std::string_view address) const;  // reachable and not this node
   // Returns the addresses of all pingable members except `address`.
-  [[nodiscard]] std::vector<const std::string*> pingable_but(std::string_view address) const;
+  [[nodiscard]] std::vector<const std::string*> pingable_except(std::string_view address) const;
   [[nodiscard]] std::size_t pingable_count() const { return pingable_count_; }
   // The number of other members that gossip, even if out of the ring (app down, for example); see
   // still_gossips().
@@ -141,9 +143,11 @@ class Membership {
   [[nodiscard]] std::vector<MemberRow> as_rows() const;
 
  private:
-  [[nodiscard]] bool may_enter(const ringpop::Change& change, bool too_many, ChangesRefused& refused) const;
-  void count(const Member& member, int sign);  // adds `sign` (1 or -1) to each *_count_ that applies
-  void write(const ringpop::Change& change, const Standing& incoming, Newcomers newcomers, Applied& applied);
+  [[nodiscard]] bool may_add_member(const ringpop::Change& change, bool too_many,
+                                    ChangesRefused& refused) const;
+  void update_counts(const Member& member, int sign);  // adds `sign` (1 or -1) to each *_count_ that applies
+  void write_row(const ringpop::Change& change, const Standing& incoming, Newcomers newcomers,
+                 Applied& applied);
   [[nodiscard]] bool shares_its_name(std::string_view address, std::string_view name) const;
 
   std::string self_;

@@ -13,37 +13,37 @@ namespace {
 using namespace std::chrono_literals;
 using ringpop::Status;
 
-constexpr Duration first_pause = 1s;
-constexpr Duration last_pause = 30s;
+constexpr Duration first_retry_delay = 1s;
+constexpr Duration max_retry_delay = 30s;
 constexpr Duration next_list_time = 400ms;  // long enough for CatchUp to fetch another member list
 
 }  // namespace
 
-std::size_t NewcomerQuota::left(Instant now, std::string_view sender) const {
+std::size_t NewcomerQuota::remaining(Instant now, std::string_view sender) const {
   if (per_minute_ == 0) return std::numeric_limits<std::size_t>::max();
-  const auto at = minutes_.find(sender);
-  if (at == minutes_.end()) return full(now) ? 0 : per_minute_;
-  return at->second.over(now) ? per_minute_ : per_minute_ - std::min(at->second.taken, per_minute_);
+  const auto at = windows_.find(sender);
+  if (at == windows_.end()) return is_table_full(now) ? 0 : per_minute_;
+  return at->second.has_expired(now) ? per_minute_ : per_minute_ - std::min(at->second.taken, per_minute_);
 }
 
-void NewcomerQuota::take(Instant now, std::string_view sender, std::size_t newcomers) {
+void NewcomerQuota::consume(Instant now, std::string_view sender, std::size_t newcomers) {
   if (per_minute_ == 0 || newcomers == 0) return;
-  std::erase_if(minutes_, [&](const auto& record) { return record.second.over(now); });
-  minutes_.try_emplace(std::string(sender), Minute{now, 0}).first->second.taken += newcomers;
+  std::erase_if(windows_, [&](const auto& record) { return record.second.has_expired(now); });
+  windows_.try_emplace(std::string(sender), SenderWindow{now, 0}).first->second.taken += newcomers;
 }
 
-bool NewcomerQuota::full(Instant now) const {
-  return minutes_.size() >= limits::gossip_sources &&
-         std::ranges::none_of(minutes_, [&](const auto& record) { return record.second.over(now); });
+bool NewcomerQuota::is_table_full(Instant now) const {
+  return windows_.size() >= limits::gossip_sources &&
+         std::ranges::none_of(windows_, [&](const auto& record) { return record.second.has_expired(now); });
 }
 
 void UnverifiedMembers::add(Instant now, const std::string& address, bool vouched_soon) {
   const Instant first_ping = vouched_soon ? now + next_list_time : now;
-  const auto [at, is_new] = records_.try_emplace(address, Record{first_ping, first_pause});
+  const auto [at, is_new] = records_.try_emplace(address, Record{first_ping, first_retry_delay});
   if (is_new) due_.emplace(first_ping, address);
 }
 
-bool UnverifiedMembers::vouched(std::string_view address, std::string_view sender) {
+bool UnverifiedMembers::record_voucher(std::string_view address, std::string_view sender) {
   const auto at = records_.find(address);
   if (at == records_.end()) return false;
   std::string& voucher = at->second.voucher;
@@ -51,7 +51,7 @@ bool UnverifiedMembers::vouched(std::string_view address, std::string_view sende
   return voucher != sender;
 }
 
-std::optional<std::string> UnverifiedMembers::take(Instant now) {
+std::optional<std::string> UnverifiedMembers::take_due_ping(Instant now) {
   if (next_deadline() > now) return std::nullopt;
   std::string address = due_.begin()->second;
   due_.erase(due_.begin());
@@ -60,17 +60,17 @@ std::optional<std::string> UnverifiedMembers::take(Instant now) {
 }
 
 void UnverifiedMembers::end_ping(Instant now, Record& record) {
-  if (records_.size() - due_.size() >= at_once_) freed_ = now;
+  if (records_.size() - due_.size() >= max_pings_in_flight_) capacity_freed_at_ = now;
   record.pinging = false;
 }
 
-void UnverifiedMembers::failed(Instant now, std::string_view address) {
+void UnverifiedMembers::on_ping_failed(Instant now, std::string_view address) {
   const auto at = records_.find(address);
   if (at == records_.end() || !at->second.pinging) return;
   Record& record = at->second;
   end_ping(now, record);
   record.next = now + record.pause;
-  record.pause = std::min(2 * record.pause, last_pause);
+  record.pause = std::min(2 * record.pause, max_retry_delay);
   due_.emplace(record.next, at->first);
 }
 
@@ -85,47 +85,47 @@ bool UnverifiedMembers::remove(Instant now, std::string_view address) {
   return true;
 }
 
-void UnverifiedMembers::set_place(std::string_view successor, std::string name) {
+void UnverifiedMembers::set_predecessor(std::string_view successor, std::string name) {
   const auto at = records_.find(successor);
   assert(at != records_.end() && !name.empty());
-  at->second.place_of = std::move(name);
+  at->second.predecessor_name = std::move(name);
 }
 
-std::string UnverifiedMembers::take_place(std::string_view successor) {
+std::string UnverifiedMembers::take_predecessor(std::string_view successor) {
   const auto at = records_.find(successor);
-  return at == records_.end() ? std::string() : std::exchange(at->second.place_of, {});
+  return at == records_.end() ? std::string() : std::exchange(at->second.predecessor_name, {});
 }
 
 bool UnverifiedMembers::has_no_failed_ping(std::string_view address) const {
   const auto at = records_.find(address);
-  return at != records_.end() && at->second.pause == first_pause;
+  return at != records_.end() && at->second.pause == first_retry_delay;
 }
 
 Instant UnverifiedMembers::next_deadline() const {
-  if (due_.empty() || records_.size() - due_.size() >= at_once_) return never;
-  return std::max(due_.begin()->first, freed_);
+  if (due_.empty() || records_.size() - due_.size() >= max_pings_in_flight_) return never;
+  return std::max(due_.begin()->first, capacity_freed_at_);
 }
 
-void UntrustedReporters::returned(Instant now, const std::string& address) {
-  if (lasts_ == Millis(0)) return;
-  std::erase_if(until_, [now](const auto& record) { return record.second <= now; });
-  until_[address] = now + lasts_;
+void UntrustedReporters::record_return(Instant now, const std::string& address) {
+  if (distrust_time_ == Millis(0)) return;
+  std::erase_if(distrusted_until_, [now](const auto& record) { return record.second <= now; });
+  distrusted_until_[address] = now + distrust_time_;
 }
 
-std::vector<ringpop::Change> UntrustedReporters::soften(Instant now, const Membership& members,
-                                                        std::span<const ringpop::Change> changes) const {
+std::vector<ringpop::Change> UntrustedReporters::downgrade_death_reports(
+    Instant now, const Membership& members, std::span<const ringpop::Change> changes) const {
   std::vector<ringpop::Change> softened;
   for (std::size_t i = 0; i < changes.size(); ++i) {
-    if (!must_soften(now, members, changes[i])) continue;
+    if (!must_downgrade(now, members, changes[i])) continue;
     if (softened.empty()) softened.assign(changes.begin(), changes.end());
     softened[i].status = Status::suspect;
   }
   return softened;
 }
 
-bool UntrustedReporters::must_soften(Instant now, const Membership& members,
-                                     const ringpop::Change& change) const {
-  if (lasts_ == Millis(0) || change.address == members.self()) return false;
+bool UntrustedReporters::must_downgrade(Instant now, const Membership& members,
+                                        const ringpop::Change& change) const {
+  if (distrust_time_ == Millis(0) || change.address == members.self()) return false;
   if (change.status != Status::faulty && change.status != Status::tombstone) return false;
   const Member* accused = members.find(change.address);
   if (accused == nullptr || !reachable(accused->status)) return false;
@@ -134,8 +134,8 @@ bool UntrustedReporters::must_soften(Instant now, const Membership& members,
   // A member is trusted when it reports its own death, or the death of its previous process.
   if (name_of(change.source, member->labels) == name_of(change.address, accused->labels)) return false;
   if (member->status != Status::alive) return true;
-  const auto at = until_.find(change.source);
-  return at != until_.end() && now < at->second;
+  const auto at = distrusted_until_.find(change.source);
+  return at != distrusted_until_.end() && now < at->second;
 }
 
 }  // namespace ringside::swim

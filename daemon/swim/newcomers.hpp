@@ -25,20 +25,20 @@ class NewcomerQuota {
  public:
   // A `per_minute` of 0 means no limit.
   explicit NewcomerQuota(int per_minute) : per_minute_(static_cast<std::size_t>(std::max(per_minute, 0))) {}
-  [[nodiscard]] std::size_t left(Instant now, std::string_view sender) const;
-  void take(Instant now, std::string_view sender, std::size_t newcomers);
+  [[nodiscard]] std::size_t remaining(Instant now, std::string_view sender) const;
+  void consume(Instant now, std::string_view sender, std::size_t newcomers);
 
  private:
-  struct Minute {
+  struct SenderWindow {
     Instant began;
     std::size_t taken;
-    [[nodiscard]] bool over(Instant now) const { return now - began >= std::chrono::minutes(1); }
+    [[nodiscard]] bool has_expired(Instant now) const { return now - began >= std::chrono::minutes(1); }
   };
-  // Whether minutes_ has reached its size limit, which protects against forged sender addresses.
-  [[nodiscard]] bool full(Instant now) const;
+  // Whether windows_ has reached its size limit, which protects against forged sender addresses.
+  [[nodiscard]] bool is_table_full(Instant now) const;
 
   std::size_t per_minute_;
-  std::map<std::string, Minute, std::less<>> minutes_;
+  std::map<std::string, SenderWindow, std::less<>> windows_;
 };
 
 // New members that are known only from gossip (decision 0023). They are in the member list and its checksum,
@@ -52,20 +52,24 @@ class NewcomerQuota {
 // in the ring until the first ping to the successor has succeeded or failed.
 class UnverifiedMembers {
  public:
-  explicit UnverifiedMembers(std::size_t at_once) : at_once_(at_once) {}  // `at_once`: most pings in flight
+  explicit UnverifiedMembers(std::size_t max_pings_in_flight)
+      : max_pings_in_flight_(max_pings_in_flight) {}  // `max_pings_in_flight`: most pings in flight
 
-  // Schedules a ping to a new member. `vouched_soon` delays the ping, as vouched() may make it unnecessary.
+  // Schedules a ping to a new member. `vouched_soon` delays the ping, as record_voucher() may make it
+  // unnecessary.
   void add(Instant now, const std::string& address, bool vouched_soon = false);
   // Records that `sender` has verified the member at `address`. Returns true if another peer has done so too.
-  [[nodiscard]] bool vouched(std::string_view address, std::string_view sender);
+  [[nodiscard]] bool record_voucher(std::string_view address, std::string_view sender);
   // Returns the next member to ping now. Call it until it returns nullopt.
-  [[nodiscard]] std::optional<std::string> take(Instant now);
-  void failed(Instant now, std::string_view address);  // schedules a retry of the ping from take()
+  [[nodiscard]] std::optional<std::string> take_due_ping(Instant now);
+  void on_ping_failed(Instant now,
+                      std::string_view address);       // schedules a retry of the ping from take_due_ping()
   bool remove(Instant now, std::string_view address);  // returns whether the member was present
 
   // Records that the dead member called `name` stays in the ring until the first ping to `successor` ends.
-  void set_place(std::string_view successor, std::string name);
-  [[nodiscard]] std::string take_place(std::string_view successor);  // undoes set_place(); returns its name
+  void set_predecessor(std::string_view successor, std::string name);
+  [[nodiscard]] std::string take_predecessor(
+      std::string_view successor);  // undoes set_predecessor(); returns its name
 
   [[nodiscard]] Instant next_deadline() const;
   [[nodiscard]] bool has_no_failed_ping(
@@ -78,15 +82,16 @@ class UnverifiedMembers {
     Instant next{};
     Duration pause{};
     bool pinging = false;
-    std::string voucher{};   // address of the first peer whose list marked the new member as reached
-    std::string place_of{};  // name of the dead member that stays in the ring until the first ping ends
+    std::string voucher{};  // address of the first peer whose list marked the new member as reached
+    std::string
+        predecessor_name{};  // name of the dead member that stays in the ring until the first ping ends
   };
   void end_ping(Instant now, Record& record);
 
-  std::size_t at_once_;
+  std::size_t max_pings_in_flight_;
   std::map<std::string, Record, std::less<>> records_;
   std::set<std::pair<Instant, std::string>> due_;  // next ping times; omits members being pinged now
-  Instant freed_{};  // when the number of pings in flight last fell below at_once_
+  Instant capacity_freed_at_{};  // when the number of pings in flight last fell below max_pings_in_flight_
 };
 
 // Downgrades death reports from unreliable members to suspicions (decision 0027). A member that was cut off
@@ -96,19 +101,20 @@ class UnverifiedMembers {
 // because such a member never becomes suspect and so its status can't show that it was cut off.
 class UntrustedReporters {
  public:
-  // `lasts` is how long a member is distrusted after returned().
-  explicit UntrustedReporters(Millis lasts) : lasts_(lasts) {}
+  // `distrust_time` is how long a member is distrusted after record_return().
+  explicit UntrustedReporters(Millis distrust_time) : distrust_time_(distrust_time) {}
 
-  void returned(Instant now, const std::string& address);  // a suspect or faulty member is alive again
+  void record_return(Instant now, const std::string& address);  // a suspect or faulty member is alive again
   // Returns `changes` with deaths from untrusted reporters turned into `suspect`; empty if none is affected.
-  [[nodiscard]] std::vector<ringpop::Change> soften(Instant now, const Membership& members,
-                                                    std::span<const ringpop::Change> changes) const;
+  [[nodiscard]] std::vector<ringpop::Change> downgrade_death_reports(
+      Instant now, const Membership& members, std::span<const ringpop::Change> changes) const;
 
  private:
-  [[nodiscard]] bool must_soften(Instant now, const Membership& members, const ringpop::Change& change) const;
+  [[nodiscard]] bool must_downgrade(Instant now, const Membership& members,
+                                    const ringpop::Change& change) const;
 
-  Millis lasts_;
-  std::map<std::string, Instant, std::less<>> until_;
+  Millis distrust_time_;
+  std::map<std::string, Instant, std::less<>> distrusted_until_;
 };
 
 }  // namespace ringside::swim

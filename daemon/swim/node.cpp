@@ -28,7 +28,7 @@ void measure_changes(Stat stat, std::span<const ringpop::Change> changes, Outbox
     if (counts[i] > 0) out.measures.push_back({stat, counts[i], static_cast<ringpop::Status>(i)});
 }
 
-void note_refused(const ChangesRefused& refused, Outbox& out) {
+void report_refused_changes(const ChangesRefused& refused, Outbox& out) {
   const std::size_t count =
       refused.above_cap + refused.ahead_of_time + refused.bad_address + refused.too_many_new;
   if (count == 0) return;
@@ -41,26 +41,26 @@ void note_refused(const ChangesRefused& refused, Outbox& out) {
 Node::Node(std::string self, Config config, Rng rng, Now now)
     : config_(std::move(config)),
       rng_(rng),
-      members_(std::move(self), first_self(config_, now), config_.members_max),
+      members_(std::move(self), initial_own_row(config_, now), config_.members_max),
       pauses_(now.steady, 2 * config_.period),
       heard_at_(now.steady),
-      own_{me().incarnation,
-           config_.app_state,
-           config_.app_state,
-           config_.app_state == App::ready,
-           DampScore(config_.damping.half_life),
-           InboundReachability(config_.verify_newcomers)} {
+      own_state_{me().incarnation,
+                 config_.app_state,
+                 config_.app_state,
+                 config_.app_state == App::ready,
+                 DampScore(config_.damping.half_life),
+                 InboundReachability(config_.verify_newcomers)} {
   dissemination_.record(change_of(members_.self(), me()));  // this node's first pings announce it (spec D.5)
 }
 
 bool Node::apply(Now now, std::span<const ringpop::Change> changes, Learned how, std::string_view sender,
                  Outbox& out) {
   measure_changes(Stat::changes_received, changes, out);
-  const auto softened = reporters_.soften(now.steady, members_, changes);
+  const auto softened = untrusted_reporters_.downgrade_death_reports(now.steady, members_, changes);
   if (!softened.empty()) changes = softened;
   const bool counts = how == Learned::by_gossip && !changes.empty() && sender != self();
   const std::size_t newcomers_max =
-      counts ? quota_.left(now.steady, sender) : std::numeric_limits<std::size_t>::max();
+      counts ? newcomer_quota_.remaining(now.steady, sender) : std::numeric_limits<std::size_t>::max();
   // A new member needs no ping if a seed has verified it, because the operator chose the seeds.
   const Newcomers newcomers = !config_.verify_newcomers ? Newcomers::vouched
                               : how == Learned::by_join ? Newcomers::as_told
@@ -68,65 +68,67 @@ bool Node::apply(Now now, std::span<const ringpop::Change> changes, Learned how,
   for (const std::string& address : members_.rows_to_evict_for(changes)) remove(now, address, out);
   const std::int64_t incarnation_max = now.wall.time_since_epoch().count() + clock_tolerance;
   const Applied applied = members_.apply(changes, incarnation_max, newcomers_max, newcomers);
-  if (counts) quota_.take(now.steady, sender, applied.newcomers);
+  if (counts) newcomer_quota_.consume(now.steady, sender, applied.newcomers);
   if (dissemination_.set_limit(config_.retransmit_mult, members_.living_count()))
     out.measures.push_back({Stat::piggyback_limit, dissemination_.limit()});
-  for (const Update& update : applied.updates) follow_up(now, update, how, newcomers, out);
+  for (const Update& update : applied.updates) handle_accepted_change(now, update, how, newcomers, out);
   if (!applied.updates.empty())
     out.measures.push_back({Stat::members_reachable, static_cast<std::int64_t>(members_.reachable_count())});
   if (unverified_.size() > 0) {
-    keep_places(applied.updates);
-    accept_vouched(now, changes, how, sender, out);
+    hold_predecessors_in_ring(applied.updates);
+    accept_vouched_members(now, changes, how, sender, out);
   }
   heal_clock_.set_lonely(now.steady, members_.faulty_count() > members_.living_count());
   if (members_.pingable_count() == 0) {
     isolated_since_ = never;
     forget_failed_pings(now, out);
   }
-  note_refused(applied.refused, out);
+  report_refused_changes(applied.refused, out);
   if (how == Learned::by_gossip) count_confirmations(changes);
   if (applied.ring_changed) out.notices.emplace_back(RingInputChanged{});
   if (applied.refute_above) {
     if (applied.called_faulty) count_own_return(now, out);
     set_self(now, me().status, *applied.refute_above, out);
     health_.add(1);  // a higher score is worse: the accusation suggests that this node answers too slowly
-    own_.reach.request(now.steady);
+    own_state_.reachability.request(now.steady);
     out.notices.emplace_back(Refuted{me().incarnation, applied.called_alive});
   }
-  const bool news = !applied.updates.empty() || applied.refute_above;
-  if (config_.name.empty() || !ready_) return news;  // become_ready() checks for name conflicts later
+  const bool has_news = !applied.updates.empty() || applied.refute_above;
+  if (config_.name.empty() || !ready_) return has_news;  // become_ready() checks for name conflicts later
   for (const Update& update : applied.updates) resolve_name_conflict(now, update.change->address, out);
-  if (own_.yielded && namesakes().empty()) {
-    own_.yielded = false;
+  if (own_state_.yielded && namesakes().empty()) {
+    own_state_.yielded = false;
     update_self(now, out);
   }
-  return news;
+  return has_news;
 }
 
-void Node::follow_up(Now now, const Update& update, Learned how, Newcomers newcomers, Outbox& out) {
+void Node::handle_accepted_change(Now now, const Update& update, Learned how, Newcomers newcomers,
+                                  Outbox& out) {
   const ringpop::Change& change = *update.change;
   const std::string name(name_of(change.address, change.labels));
   if (!update.before) {
     rotation_.add(change.address, rng_);
-    catch_up_.grew(now.steady);
+    catch_up_.on_list_grew(now.steady);
     if (!is_vouched(change, newcomers))
       unverified_.add(now.steady, change.address, how == Learned::by_catch_up && !change.unverified);
   }
-  if (update.returned) flaps_.returned(now.steady, name);
+  if (update.returned) flap_scores_.record_return(now.steady, name);
   // A member that was suspect or dead may have been cut off, so its death reports are distrusted for a while.
   // Members outside the ring never become suspect, so for them missed pings are the only sign.
   const bool was_doubted = update.before == ringpop::Status::leave
                                ? left_members_.silent(change.address)
                                : update.before && update.before != ringpop::Status::alive;
   const bool is_cleared = change.status == ringpop::Status::alive || change.status == ringpop::Status::leave;
-  if (update.returned || (was_doubted && is_cleared)) reporters_.returned(now.steady, change.address);
+  if (update.returned || (was_doubted && is_cleared))
+    untrusted_reporters_.record_return(now.steady, change.address);
   const bool left_ring = update.before && reachable(*update.before) && !reachable(change.status);
   const bool said_goodbye =
       update.before && change.status == ringpop::Status::leave && is_gone(change.labels);
   if ((left_ring || said_goodbye) && how == Learned::by_gossip && config_.death_fanout > 0 &&
       prober_.started())
-    urgent_.add(now.steady);
-  spread(change, how);
+    urgent_gossip_.add(now.steady);
+  queue_for_gossip(change, how);
   // Counts the members that could confirm a suspicion: all except the suspect and its first accuser.
   const std::size_t others =
       members_.reachable_count() - std::min<std::size_t>(members_.reachable_count(), 2);
@@ -144,7 +146,7 @@ void Node::follow_up(Now now, const Update& update, Learned how, Newcomers newco
 
 // A dead member keeps its place in the ring while a new member with its name is pinged (newcomers.hpp). This
 // runs after the whole batch is applied, because the death and the new member may come in either order.
-void Node::keep_places(std::span<const Update> updates) {
+void Node::hold_predecessors_in_ring(std::span<const Update> updates) {
   for (const Update& update : updates) {
     const std::string& address = update.change->address;
     const Member& member = *members_.find(address);
@@ -159,22 +161,22 @@ void Node::keep_places(std::span<const Update> updates) {
     });
     if (successor == rows.end()) continue;
     members_.hold_place(address);
-    unverified_.set_place(successor->address, std::string(name));
+    unverified_.set_predecessor(successor->address, std::string(name));
   }
 }
 
 // Accepts new members without a ping if a seed, or two other peers, have verified them.
-void Node::accept_vouched(Now now, std::span<const ringpop::Change> changes, Learned how,
-                          std::string_view sender, Outbox& out) {
+void Node::accept_vouched_members(Now now, std::span<const ringpop::Change> changes, Learned how,
+                                  std::string_view sender, Outbox& out) {
   if (how != Learned::by_join && how != Learned::by_catch_up) return;
   for (const ringpop::Change& change : changes) {
     if (change.unverified) continue;
-    if (how == Learned::by_join || unverified_.vouched(change.address, sender))
-      reached(now, change.address, out);
+    if (how == Learned::by_join || unverified_.record_voucher(change.address, sender))
+      mark_verified(now, change.address, out);
   }
 }
 
-void Node::spread(const ringpop::Change& change, Learned how) {
+void Node::queue_for_gossip(const ringpop::Change& change, Learned how) {
   if (how == Learned::by_join || how == Learned::by_catch_up) return dissemination_.forget(change.address);
   ringpop::Change gossip = change;
   gossip.unverified = false;
@@ -194,8 +196,8 @@ void Node::count_confirmations(std::span<const ringpop::Change> changes) {
   }
 }
 
-void Node::declare(Now now, const std::string& address, ringpop::Status status, std::int64_t incarnation,
-                   Outbox& out) {
+void Node::declare_status(Now now, const std::string& address, ringpop::Status status,
+                          std::int64_t incarnation, Outbox& out) {
   const Member* member = members_.find(address);
   if (member == nullptr) return;
   const ringpop::Change change{address, status, incarnation, self(), me().incarnation, member->labels};
@@ -207,7 +209,7 @@ void Node::run_transition(Now now, const Transitions::Due& due, Outbox& out) {
   using enum ringpop::Status;
   assert(due.from != alive && due.from != leave && "no timer runs in this state");
   if (due.from == tombstone) return remove(now, due.address, out);
-  declare(now, due.address, due.from == suspect ? faulty : tombstone, due.incarnation, out);
+  declare_status(now, due.address, due.from == suspect ? faulty : tombstone, due.incarnation, out);
 }
 
 void Node::remove(Now now, const std::string& address, Outbox& out) {
@@ -219,7 +221,7 @@ void Node::remove(Now now, const std::string& address, Outbox& out) {
   transitions_.cancel(address);
   rotation_.remove(address);
   left_members_.remove(address);
-  give_up_place(address, out);
+  release_predecessor(address, out);
   unverified_.remove(now.steady, address);
   dissemination_.forget(address);
   death_probes_.erase(address);
@@ -228,10 +230,10 @@ void Node::remove(Now now, const std::string& address, Outbox& out) {
 
 void Node::detect_pause(Now now, Outbox& out) {
   if (!config_.lifeguard.oversleep) return;
-  const Duration late = pauses_.late(now.steady, std::min(next_deadline(), prober_.answer_due()));
+  const Duration late = pauses_.measure_lateness(now.steady, std::min(next_deadline(), prober_.answer_due()));
   if (late == Duration{}) return;
   isolated_since_ = never;
-  transitions_.paused(now.steady, late, 2 * config_.period);
+  transitions_.extend_after_pause(now.steady, late, 2 * config_.period);
   health_.add(1);
   out.notices.emplace_back(ProcessPaused{std::chrono::duration_cast<Millis>(late).count()});
 }
@@ -259,10 +261,10 @@ Instant Node::next_deadline() const {
   Instant death_ping = never;
   for (const auto& [address, probe] : death_probes_) death_ping = std::min(death_ping, probe.next_ping());
   return std::min({prober_.next_deadline(), joiner_.next_deadline(), transitions_.next_deadline(),
-                   urgent_.next_deadline(), catch_up_.next_deadline(), heal_clock_.next_deadline(),
-                   death_ping, unverified_.next_deadline(), own_.reach.next_deadline(), own_.damped_until,
-                   prober_.started() ? left_members_.next_deadline() : never,
-                   own_.app == own_.wanted_app ? never : own_.next_app_change});
+                   urgent_gossip_.next_deadline(), catch_up_.next_deadline(), heal_clock_.next_deadline(),
+                   death_ping, unverified_.next_deadline(), own_state_.reachability.next_deadline(),
+                   own_state_.damped_until, prober_.started() ? left_members_.next_deadline() : never,
+                   own_state_.app == own_state_.wanted_app ? never : own_state_.next_app_change});
 }
 
 void Node::on_request(Now now, ReplyId id, const ringpop::Request& request, Outbox& out) {
@@ -287,51 +289,51 @@ void Node::on_deadline(Now now, Outbox& out) {
   detect_pause(now, out);
   if (prober_.overdue(now.steady)) {
     prober_.stop_waiting();
-    conclude(now, Prober::Outcome::unreachable, out);
+    conclude_probe(now, Prober::Outcome::unreachable, out);
   }
   while (const auto due = transitions_.pop_due(now.steady)) run_transition(now, *due, out);
-  if (own_.next_app_change <= now.steady) apply_wanted_app(now, out);
-  if (own_.damped_until <= now.steady) end_damping(now, out);
+  if (own_state_.next_app_change <= now.steady) apply_wanted_app(now, out);
+  if (own_state_.damped_until <= now.steady) end_damping(now, out);
   if (joiner_.next_deadline() <= now.steady) ask_seeds(now, out);
   run_death_probes(now, out);
   ping_newcomers(now, out);
   if (prober_.started()) ping_left_members(now, out);
-  if (own_.reach.next_deadline() <= now.steady) check_inbound_reachability(now, out);
-  if (urgent_.next_deadline() <= now.steady) send_urgent(now, out);
+  if (own_state_.reachability.next_deadline() <= now.steady) check_inbound_reachability(now, out);
+  if (urgent_gossip_.next_deadline() <= now.steady) send_urgent_pings(now, out);
   if (prober_.next_deadline() <= now.steady) start_period(now, out);
   if (catch_up_.next_deadline() <= now.steady) catch_up_now(now, out);
   if (heal_clock_.next_deadline() <= now.steady &&
-      heal_clock_.take(now.steady, members_.living_count() + 1, rng_))
+      heal_clock_.should_check_now(now.steady, members_.living_count() + 1, rng_))
     out.notices.emplace_back(HealDue{});
   assert(next_deadline() > now.steady);
 }
 
 void Node::leave(Now now, Outbox& out) {
-  own_.yielded = false;
-  own_.left = true;
+  own_state_.yielded = false;
+  own_state_.left = true;
   update_self(now, out);
 }
 
 void Node::say_goodbye(Now now, CommandId command_id, Outbox& out) {
   // A node that has evicted itself is already faulty, which tells the others the same thing as a goodbye.
   if (me().status != ringpop::Status::leave || notification_) return out.done.push_back({command_id, {}, ""});
-  own_.gone = true;
+  own_state_.gone = true;
   update_self(now, out);
-  notify(now, command_id, pick_urgent_recipients(), config_.ping_timeout_min, out);
+  notify_peers(now, command_id, pick_urgent_recipients(), config_.ping_timeout_min, out);
 }
 
 void Node::rejoin(Now now, Outbox& out) {
-  assert(!own_.gone);
-  own_.yielded = own_.left = false;
+  assert(!own_state_.gone);
+  own_state_.yielded = own_state_.left = false;
   // Members listed as `leave` may have rejoined too, so ping them soon. Otherwise, if all members left and
   // rejoined, each would form its own ring.
-  left_members_.doubt_all(now.steady);
+  left_members_.ping_all_soon(now.steady);
   update_self(now, out);
 }
 
 void Node::set_app(Now now, App app, Outbox& out, bool is_urgent) {
-  own_.wanted_app = app;
-  if (is_urgent || now.steady >= own_.next_app_change) apply_wanted_app(now, out);
+  own_state_.wanted_app = app;
+  if (is_urgent || now.steady >= own_state_.next_app_change) apply_wanted_app(now, out);
 }
 
 void Node::set_app_life(Now now, std::string life, Outbox& out) {
@@ -361,7 +363,7 @@ void Node::start_gossip(Now now) {
 
 void Node::tick(Now now, CommandId command_id, Outbox& out) {
   if (!ready_) return out.done.push_back({command_id, {}, "not joined yet"});
-  ticks_.push_back(command_id);
+  pending_tick_commands_.push_back(command_id);
   if (prober_.resting()) start_period(now, out);
 }
 
@@ -371,54 +373,55 @@ std::size_t Node::reap(Now now, Outbox& out) {
     if (member.status == ringpop::Status::faulty && address != self())
       faulty.emplace_back(address, member.incarnation);
   for (const auto& [address, incarnation] : faulty)
-    declare(now, address, ringpop::Status::tombstone, incarnation, out);
+    declare_status(now, address, ringpop::Status::tombstone, incarnation, out);
   return faulty.size();
 }
 
 void Node::evict(Now now, const std::string& address, Outbox& out) {
   const Member* member = members_.find(address);
   if (member == nullptr || address == self()) return;
-  declare(now, address, ringpop::Status::tombstone, member->incarnation, out);
+  declare_status(now, address, ringpop::Status::tombstone, member->incarnation, out);
 }
 
 void Node::evict_self(Now now, CommandId command_id, Outbox& out) {
   if (notification_) return out.done.push_back({command_id, {}, "this node is evicting itself already"});
-  own_.yielded = own_.damped = false;
-  own_.left = true;  // otherwise the app's next state change would put this node back in the ring
-  own_.reach.stop();
-  own_.damped_until = never;
+  own_state_.yielded = own_state_.damped = false;
+  own_state_.left = true;  // otherwise the app's next state change would put this node back in the ring
+  own_state_.reachability.stop();
+  own_state_.damped_until = never;
   set_self(now, ringpop::Status::faulty, 0, out);
-  std::vector<const std::string*> peers = members_.pingable_but("");
+  std::vector<const std::string*> peers = members_.pingable_except("");
   rng_.shuffle(std::span(peers));
   const std::size_t share = (peers.size() * static_cast<std::size_t>(config_.evict_ping_percent) + 99) / 100;
   peers.resize(std::min({peers.size(), share, static_cast<std::size_t>(dissemination_.limit())}));
   if (members_.pingable_count() == 0) peers = pick_urgent_recipients();
-  notify(now, command_id, peers, config_.ping_timeout, out);
+  notify_peers(now, command_id, peers, config_.ping_timeout, out);
 }
 
 // Pings the peers, and completes the command once every ping has succeeded or failed.
-void Node::notify(Now now, CommandId command_id, std::span<const std::string* const> peers, Duration wait,
-                  Outbox& out) {
+void Node::notify_peers(Now now, CommandId command_id, std::span<const std::string* const> peers,
+                        Duration wait, Outbox& out) {
   notification_ = Notification{command_id, now.steady, peers.size()};
-  for (const std::string* address : peers) send_ping(now, {&Node::on_notified}, *address, wait, out);
+  for (const std::string* address : peers)
+    send_ping(now, {&Node::on_notification_response}, *address, wait, out);
   if (peers.empty()) end_notification(now, out);
 }
 
-void Node::on_notified(Now now, const Call& call, const Answer& answer, Outbox& out) {
+void Node::on_notification_response(Now now, const Call& call, const Answer& answer, Outbox& out) {
   handle_ping_response(now, call, answer, out);
   if (--notification_->unanswered == 0) end_notification(now, out);
 }
 
 void Node::end_notification(Now now, Outbox& out) {
   assert(notification_);
-  if (!own_.gone)
+  if (!own_state_.gone)
     out.measures.push_back({Stat::self_eviction_time, micros(now.steady - notification_->began)});
   out.done.push_back({notification_->command_id, {}, ""});
   notification_.reset();
 }
 
 std::string Node::yielded_to() const {
-  if (!own_.yielded) return "";
+  if (!own_state_.yielded) return "";
   const auto others = namesakes();
   return others.empty() ? "" : others.front();
 }
@@ -448,7 +451,8 @@ std::optional<Duration> Node::rtt(const std::string& address) const {
 int Node::damp_score(Instant now, const std::string& address) const {
   const Member* member = members_.find(address);
   if (member == nullptr) return 0;
-  return address == self() ? own_.score.at(now) : flaps_.score(now, name_of(address, member->labels));
+  return address == self() ? own_state_.score.at(now)
+                           : flap_scores_.score(now, name_of(address, member->labels));
 }
 
 std::size_t Node::unverified_count() const {

@@ -113,7 +113,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   [[nodiscard]] Joining joining() const { return joiner_.results(); }
   [[nodiscard]] const std::string& self() const { return members_.self(); }
   [[nodiscard]] ringpop::Status status() const { return me().status; }  // this node's own status
-  [[nodiscard]] bool left() const { return own_.left; }                 // after leave() or evict_self()
+  [[nodiscard]] bool left() const { return own_state_.left; }           // after leave() or evict_self()
   // If this node left the ring because a live member has its name, returns that member's address; else empty.
   [[nodiscard]] std::string yielded_to() const;
   [[nodiscard]] std::int64_t incarnation() const { return me().incarnation; }
@@ -145,7 +145,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   [[nodiscard]] bool is_unanswered() const { return failed_ping_sent_ >= heard_at_; }
   // Whether this node cannot connect to any member, even though they can connect to it. If so, it stays out
   // of the ring.
-  [[nodiscard]] bool cannot_call() const { return own_.failed_pings.are_blocked(); }
+  [[nodiscard]] bool cannot_call() const { return own_state_.failed_pings.are_blocked(); }
   // The durations of the last protocol periods.
   [[nodiscard]] std::span<const Duration> period_times() const { return prober_.times(); }
 
@@ -157,7 +157,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
     std::string address{};
     std::int64_t incarnation = 0;
     std::uint32_t checksum = 0;
-    bool again = false;  // the target is being pinged a second time, over a fresh connection
+    bool is_retry = false;  // the target is being pinged a second time, over a fresh connection
   };
   // What to do with a call's response: the handler, and the data that the handler needs.
   struct Purpose {
@@ -171,7 +171,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   struct Call : Purpose {
     std::string to;
     Instant sent;
-    Dissemination::Mark carried;  // tells Dissemination::delivered() which changes the call carried
+    Dissemination::Mark last_change_sent;  // tells Dissemination::delivered() which changes the call carried
   };
 
   // Returns nullptr if the call has failed or the response has another type.
@@ -190,16 +190,16 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   bool apply(Now now, std::span<const ringpop::Change> changes, Learned how, std::string_view sender,
              Outbox& out);
   // Handles the consequences of one accepted change, such as further gossip, timers and notices.
-  void follow_up(Now now, const Update& update, Learned how, Newcomers newcomers, Outbox& out);
+  void handle_accepted_change(Now now, const Update& update, Learned how, Newcomers newcomers, Outbox& out);
   // Keeps a dead member in the ring while a new member with the same name is being pinged.
-  void keep_places(std::span<const Update> updates);
-  void accept_vouched(Now now, std::span<const ringpop::Change> changes, Learned how, std::string_view sender,
-                      Outbox& out);
-  void spread(const ringpop::Change& change, Learned how);
+  void hold_predecessors_in_ring(std::span<const Update> updates);
+  void accept_vouched_members(Now now, std::span<const ringpop::Change> changes, Learned how,
+                              std::string_view sender, Outbox& out);
+  void queue_for_gossip(const ringpop::Change& change, Learned how);
   void count_confirmations(std::span<const ringpop::Change> changes);
   // Declares another member's status at this incarnation, as if by gossip from this node.
-  void declare(Now now, const std::string& address, ringpop::Status status, std::int64_t incarnation,
-               Outbox& out);
+  void declare_status(Now now, const std::string& address, ringpop::Status status, std::int64_t incarnation,
+                      Outbox& out);
   void run_transition(Now now, const Transitions::Due& due, Outbox& out);
   void remove(Now now, const std::string& address, Outbox& out);  // the member must be in the list
   void detect_pause(Now now, Outbox& out);
@@ -210,25 +210,26 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   // The member's row as a change with this node as the source.
   [[nodiscard]] ringpop::Change change_of(const std::string& address, const Member& member) const;
   // Pings the peers, and completes the command once every ping has succeeded or failed.
-  void notify(Now now, CommandId command_id, std::span<const std::string* const> peers, Duration wait,
-              Outbox& out);
-  void on_notified(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void notify_peers(Now now, CommandId command_id, std::span<const std::string* const> peers, Duration wait,
+                    Outbox& out);
+  void on_notification_response(Now now, const Call& call, const Answer& answer, Outbox& out);
   void end_notification(Now now, Outbox& out);
 
   // node_probe.cpp
   void start_period(Now now, Outbox& out);
   void end_period(Now now, Outbox& out, bool reached = true);
-  [[nodiscard]] Duration ping_wait() const;   // the adaptive ping timeout
-  [[nodiscard]] bool unheard(Now now) const;  // no recent message from any peer: this node may be cut off
+  [[nodiscard]] Duration adaptive_ping_timeout() const;  // the adaptive ping timeout
+  [[nodiscard]] bool seems_cut_off(
+      Now now) const;  // no recent message from any peer: this node may be cut off
   void send_ping(Now now, Purpose purpose, const std::string& target, Duration wait, Outbox& out);
   // Processes the response to any kind of ping. Returns true only for a valid response from the pinged
   // member.
   bool handle_ping_response(Now now, const Call& call, const Answer& answer, Outbox& out,
                             Stat time = Stat::ping_time);
-  // Returns up to `most` pingable, verified members other than `but`, in random order.
-  [[nodiscard]] std::vector<const std::string*> pick_others(std::string_view but, int most);
+  // Returns up to `most` pingable, verified members other than `excluded`, in random order.
+  [[nodiscard]] std::vector<const std::string*> pick_verified_peers(std::string_view excluded, int most);
   // Returns up to `most` other members that gossip, even if they own no keys, in random order.
-  [[nodiscard]] std::vector<const std::string*> pick_living(int most);
+  [[nodiscard]] std::vector<const std::string*> pick_gossiping_peers(int most);
   // Returns the members that should receive urgent updates. If no other member is in the ring, this includes
   // some draining members.
   [[nodiscard]] std::vector<const std::string*> pick_urgent_recipients();
@@ -237,44 +238,47 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   // Processes the response to any kind of ping-req. Returns what the helper reports about the target.
   HelperReport handle_ping_req_response(Now now, const Call& call, const Answer& answer, Outbox& out);
   void ask_helpers(Now now, std::uint64_t probe, Outbox& out);
-  void conclude(Now now, Prober::Outcome outcome, Outbox& out);
+  void conclude_probe(Now now, Prober::Outcome outcome, Outbox& out);
   void on_inconclusive(Now now, const std::string& address, Outbox& out);
-  void on_probe_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
-  void on_probe_help(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void on_probe_ping_response(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void on_probe_ping_req_response(Now now, const Call& call, const Answer& answer, Outbox& out);
   // Handles a missed ping to a member with status `leave`.
-  void on_left_miss(Now, const std::string& address, DeathProbe::PingResult, Outbox&);
-  void on_left_help(Now, const Call&, const Answer&, Outbox&);
+  void on_left_member_missed_ping(Now, const std::string& address, DeathProbe::PingResult, Outbox&);
+  void on_left_member_ping_req_response(Now, const Call&, const Answer&, Outbox&);
   void ping_left_members(Now now, Outbox& out);
-  void on_left_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void on_left_member_ping_response(Now now, const Call& call, const Answer& answer, Outbox& out);
   void ping_newcomers(Now now, Outbox& out);
-  void on_newcomer_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
-  void reached(Now now, const std::string& address, Outbox& out);  // marks a new member as verified
-  void not_reached(Now now, const std::string& newcomer, Outbox& out);
-  // If `successor` is a member's new address, removes the old address that keep_places() kept in the ring.
-  void give_up_place(std::string_view successor, Outbox& out);
-  void send_urgent(Now now, Outbox& out);
-  void on_urgent_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void on_newcomer_ping_response(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void mark_verified(Now now, const std::string& address, Outbox& out);  // marks a new member as verified
+  void on_newcomer_unreached(Now now, const std::string& newcomer, Outbox& out);
+  // If `successor` is a member's new address, removes the old address that hold_predecessors_in_ring() kept
+  // in the ring.
+  void release_predecessor(std::string_view successor, Outbox& out);
+  void send_urgent_pings(Now now, Outbox& out);
+  void on_urgent_ping_response(Now now, const Call& call, const Answer& answer, Outbox& out);
 
   // node_death.cpp
   [[nodiscard]] bool may_probe_death(const std::string& address) const;
+  // Starts a death probe after a regular probe's ping was refused or lost. Returns false if none can start.
   bool continue_as_death_probe(Now now, const Prober::Target& target, DeathProbe::PingResult result,
                                Outbox& out);
-  void advance(Now now, const std::string& address, DeathProbe& probe, DeathProbe::Next next, Outbox& out);
+  void advance_death_probe(Now now, const std::string& address, DeathProbe& probe, DeathProbe::Next next,
+                           Outbox& out);
   // Returns nullptr if the member is being probed already, or if limits::inquests death probes are running.
   [[nodiscard]] DeathProbe* start_death_probe(const std::string& address, std::int64_t incarnation);
   [[nodiscard]] DeathProbe* find_death_probe(const std::string& address, std::uint64_t number);
   void run_death_probes(Now now, Outbox& out);
-  [[nodiscard]] bool alone_with(const std::string& address) const;  // there is no third member to ask
-  [[nodiscard]] static DeathProbe::PingResult result_of(const Call& call, const Answer& failed);
-  void on_death_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
-  void on_death_help(Now now, const Call& call, const Answer& answer, Outbox& out);
+  [[nodiscard]] bool has_no_helper_for(const std::string& address) const;  // there is no third member to ask
+  [[nodiscard]] static DeathProbe::PingResult classify_failed_ping(const Call& call, const Answer& failed);
+  void on_death_probe_ping_response(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void on_death_probe_ping_req_response(Now now, const Call& call, const Answer& answer, Outbox& out);
 
   // node_serve.cpp
   void serve(Now now, ReplyId id, const ringpop::Join& join, Outbox& out);
   void serve(Now now, ReplyId id, const ringpop::Ping& ping, Outbox& out);
   void serve(Now now, ReplyId id, const ringpop::PingReq& ping_req, Outbox& out);
   // Handles the result of a ping that this node sent as a helper.
-  void on_pong_for_other(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void on_helper_ping_response(Now now, const Call& call, const Answer& answer, Outbox& out);
   Dissemination::Batch answer_to(Now now, const std::string& requester, std::int64_t incarnation,
                                  std::uint32_t their_checksum, Outbox& out);
   void fetch_list(Now now, const std::string& peer, Outbox& out);
@@ -291,33 +295,34 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   void catch_up_now(Now now, Outbox& out);
   void on_catch_up_list(Now now, const Call& call, const Answer& answer, Outbox& out);
   // Issues a notice if the peer uses the other checksum format (ringpop-go or ringpop-node).
-  void note_dialect(const std::string& peer, const ringpop::JoinResponse& response, Outbox& out);
+  void check_checksum_dialect(const std::string& peer, const ringpop::JoinResponse& response, Outbox& out);
 
   // node_self.cpp
-  [[nodiscard]] static Member first_self(const Config& config, Now now);
+  [[nodiscard]] static Member initial_own_row(const Config& config, Now now);
   // Gives this node's row a new incarnation: above the last one, above `above`, and at least the wall time.
   void set_self(Now now, ringpop::Status status, std::int64_t above, Outbox& out);
-  void update_self(Now now, Outbox& out);  // derives this node's status and labels from own_
-  [[nodiscard]] ringpop::Labels labels_in(ringpop::Status status) const;
+  void update_self(Now now, Outbox& out);  // derives this node's status and labels from own_state_
+  [[nodiscard]] ringpop::Labels own_labels_for(ringpop::Status status) const;
   void announce_self(Now now);
   void apply_wanted_app(Now now, Outbox& out);
   void count_own_return(Now now, Outbox& out);
   void consider_damping(Now now, Outbox& out);
   void end_damping(Now now, Outbox& out);
   void check_inbound_reachability(Now now, Outbox& out);
-  void on_reach_help(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void on_reachability_response(Now now, const Call& call, const Answer& answer, Outbox& out);
   void count_failed_ping(Now now, const Call& call, const std::string& target, Outbox& out);
   void forget_failed_pings(Now now, Outbox& out);
-  [[nodiscard]] bool is_kept_out() const;  // whether it is out of the ring because nobody can connect to it
+  [[nodiscard]] bool is_out_as_unreachable()
+      const;  // whether it is out of the ring because nobody can connect to it
   // Whether `member` is another member that is in the ring and has this node's name.
   [[nodiscard]] bool is_namesake(const std::string& address, const Member& member) const;
   [[nodiscard]] std::vector<std::string> namesakes() const;
   void resolve_name_conflict(Now now, const std::string& address, Outbox& out);
 
   // node_heal.cpp
-  void next_heal_target(Now now, std::uint64_t number, Outbox& out);
+  void contact_next_heal_target(Now now, std::uint64_t number, Outbox& out);
   void on_heal_list(Now now, const Call& call, const Answer& answer, Outbox& out);
-  void on_heal_pong(Now now, const Call& call, const Answer& answer, Outbox& out);
+  void on_heal_ping_response(Now now, const Call& call, const Answer& answer, Outbox& out);
 
   Config config_;
   Rng rng_;
@@ -342,15 +347,15 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
 
   // Dissemination
   Dissemination dissemination_;
-  UrgentGossip urgent_{config_.period};
+  UrgentGossip urgent_gossip_{config_.period};
   FullSyncs full_syncs_{config_.full_syncs_max, config_.full_sync_pause};
-  NewcomerQuota quota_{config_.newcomers};
+  NewcomerQuota newcomer_quota_{config_.newcomers};
   UnverifiedMembers unverified_{limits::newcomer_pings};
-  UntrustedReporters reporters_{config_.heal.doubt};
-  FlapMemory flaps_{config_.damping.half_life, config_.members_max};  // other members' flap scores
+  UntrustedReporters untrusted_reporters_{config_.heal.doubt};
+  FlapMemory flap_scores_{config_.damping.half_life, config_.members_max};  // other members' flap scores
   std::map<std::string, std::int64_t>
-      same_name_incarnations_;           // last incarnation seen at each address with this node's name
-  std::set<std::string> other_dialect_;  // peers for which an OtherDialect notice was issued
+      same_name_incarnations_;                 // last incarnation seen at each address with this node's name
+  std::set<std::string> other_dialect_peers_;  // peers for which an OtherDialect notice was issued
 
   // Joining
   Joiner joiner_{config_};
@@ -358,14 +363,14 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   struct {  // what the join responses say about this member's previous run
     std::vector<int> damp_scores;
     bool was_faulty = false;
-  } past_;
+  } previous_run_;
 
   struct {
-    std::int64_t born;    // the first incarnation of this process
-    App app, wanted_app;  // `app` takes the value of `wanted_app` no later than next_app_change
-    bool app_was_ready;   // the app has been ready at least once since this process started
-    DampScore score;      // this node's flap score; each return to the ring raises it
-    InboundReachability reach;
+    std::int64_t first_incarnation;  // the first incarnation of this process
+    App app, wanted_app;             // `app` takes the value of `wanted_app` no later than next_app_change
+    bool app_was_ready;              // the app has been ready at least once since this process started
+    DampScore score;                 // this node's flap score; each return to the ring raises it
+    InboundReachability reachability;
     FailedPings failed_pings{};
     Instant next_app_change{};
     Instant damped_until = never;
@@ -373,7 +378,7 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
     bool left = false;     // set by leave() or evict_self()
     bool gone = false;     // say_goodbye() was called
     bool yielded = false;  // this node left the ring because another member has the same name
-  } own_;
+  } own_state_;
 
   struct Heal {  // one attempt to merge partitions
     std::optional<CommandId> command_id;
@@ -392,7 +397,8 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
     std::size_t unanswered = 0;
   };
   std::optional<Notification> notification_;
-  std::vector<CommandId> ticks_;  // command ids of tick() calls, which complete when the period ends
+  std::vector<CommandId>
+      pending_tick_commands_;  // command ids of tick() calls, which complete when the period ends
 };
 
 }  // namespace ringside::swim

@@ -23,10 +23,10 @@ DeathProbe* Node::find_death_probe(const std::string& address, std::uint64_t num
 
 void Node::connection_lost(Now now, const std::string& address, Outbox& out) {
   detect_pause(now, out);
-  left_members_.doubt(now.steady, address);
+  left_members_.ping_soon(now.steady, address);
   if (!may_probe_death(address)) return;
   if (DeathProbe* probe = start_death_probe(address, members_.find(address)->incarnation))
-    advance(now, address, *probe, DeathProbe::Next::ping, out);
+    advance_death_probe(now, address, *probe, DeathProbe::Next::ping, out);
 }
 
 // Starts a death probe after a protocol period's ping was refused or lost its connection. That ping counts as
@@ -37,15 +37,16 @@ bool Node::continue_as_death_probe(Now now, const Prober::Target& target, DeathP
   if (death_probes_.contains(target.address)) return true;
   DeathProbe* probe = start_death_probe(target.address, target.incarnation);
   if (probe == nullptr) return false;
-  advance(now, target.address, *probe, probe->on_ping(now.steady, result, alone_with(target.address)), out);
+  advance_death_probe(now, target.address, *probe,
+                      probe->on_ping(now.steady, result, has_no_helper_for(target.address)), out);
   return true;
 }
 
-bool Node::alone_with(const std::string& address) const {
+bool Node::has_no_helper_for(const std::string& address) const {
   return members_.pingable_count() == (members_.pingable(address) ? 1 : 0);
 }
 
-void Node::on_death_pong(Now now, const Call& call, const Answer& answer, Outbox& out) {
+void Node::on_death_probe_ping_response(Now now, const Call& call, const Answer& answer, Outbox& out) {
   const bool answered = handle_ping_response(now, call, answer, out);
   DeathProbe* probe = find_death_probe(call.to, call.number);
   if (probe == nullptr) return;
@@ -54,13 +55,14 @@ void Node::on_death_pong(Now now, const Call& call, const Answer& answer, Outbox
     return;
   }
   if (!answered) out.notices.emplace_back(ProbeFailed{call.to});
-  const auto result = answered ? DeathProbe::PingResult::alive : result_of(call, answer);
-  advance(now, call.to, *probe, probe->on_ping(now.steady, result, alone_with(call.to)), out);
+  const auto result = answered ? DeathProbe::PingResult::alive : classify_failed_ping(call, answer);
+  advance_death_probe(now, call.to, *probe, probe->on_ping(now.steady, result, has_no_helper_for(call.to)),
+                      out);
 }
 
 // Classifies a failed ping. If a different member or cluster responds, the target is gone, which counts as a
 // refused connection.
-DeathProbe::PingResult Node::result_of(const Call& call, const Answer& failed) {
+DeathProbe::PingResult Node::classify_failed_ping(const Call& call, const Answer& failed) {
   using enum DeathProbe::PingResult;
   if (failed) {
     const auto* rejection = std::get_if<ringpop::Rejection>(&*failed);
@@ -76,18 +78,18 @@ DeathProbe::PingResult Node::result_of(const Call& call, const Answer& failed) {
   return silent;
 }
 
-void Node::on_death_help(Now now, const Call& call, const Answer& answer, Outbox& out) {
-  HelperReport says = handle_ping_req_response(now, call, answer, out);
+void Node::on_death_probe_ping_req_response(Now now, const Call& call, const Answer& answer, Outbox& out) {
+  HelperReport report = handle_ping_req_response(now, call, answer, out);
   DeathProbe* probe = find_death_probe(call.target, call.number);
   if (probe == nullptr) return;  // the probe ended before this helper answered
-  const bool heard = says == HelperReport::reachable || says == HelperReport::refused;
-  if (!heard && pauses_.paused_since(call.sent)) says = HelperReport::nothing;
-  advance(now, call.target, *probe, probe->on_helper(says), out);
-  if (says == HelperReport::reachable) count_failed_ping(now, call, call.target, out);
+  const bool heard = report == HelperReport::reachable || report == HelperReport::refused;
+  if (!heard && pauses_.paused_since(call.sent)) report = HelperReport::nothing;
+  advance_death_probe(now, call.target, *probe, probe->on_helper(report), out);
+  if (report == HelperReport::reachable) count_failed_ping(now, call, call.target, out);
 }
 
-void Node::advance(Now now, const std::string& address, DeathProbe& probe, DeathProbe::Next next,
-                   Outbox& out) {
+void Node::advance_death_probe(Now now, const std::string& address, DeathProbe& probe, DeathProbe::Next next,
+                               Outbox& out) {
   using Next = DeathProbe::Next;
   const Member* member = members_.find(address);
   if (!members_.pingable(address) || member->incarnation != probe.incarnation()) {
@@ -97,14 +99,15 @@ void Node::advance(Now now, const std::string& address, DeathProbe& probe, Death
   if (next == Next::wait) return;
   if (next == Next::ping) {
     probe.pinging();
-    return send_ping(now, {&Node::on_death_pong, probe.number()}, address, health_.stretch(ping_wait()), out);
+    return send_ping(now, {&Node::on_death_probe_ping_response, probe.number()}, address,
+                     health_.stretch(adaptive_ping_timeout()), out);
   }
   if (next == Next::ask) {
-    const auto helpers = pick_others(address, config_.ping_req_size);
-    if (helpers.empty()) return advance(now, address, probe, Next::unreachable, out);
+    const auto helpers = pick_verified_peers(address, config_.ping_req_size);
+    if (helpers.empty()) return advance_death_probe(now, address, probe, Next::unreachable, out);
     probe.ask(helpers.size());
-    return send_ping_reqs(now, {&Node::on_death_help, probe.number(), address}, helpers, address,
-                          config_.ping_req_timeout, out);
+    return send_ping_reqs(now, {&Node::on_death_probe_ping_req_response, probe.number(), address}, helpers,
+                          address, config_.ping_req_timeout, out);
   }
   const DeathProbe ended = probe;
   death_probes_.erase(address);
@@ -112,22 +115,22 @@ void Node::advance(Now now, const std::string& address, DeathProbe& probe, Death
     health_.add(ended.silent_helpers());
     on_inconclusive(now, address, out);
   } else if (next == Next::unreachable) {
-    health_.add(alone_with(address) ? 1 : ended.silent_helpers());
-    declare(now, address, ringpop::Status::suspect, ended.incarnation(), out);
+    health_.add(has_no_helper_for(address) ? 1 : ended.silent_helpers());
+    declare_status(now, address, ringpop::Status::suspect, ended.incarnation(), out);
     // A refused connection shows that the member is not just slow, so it gets the shortest suspect timeout.
     if (ended.refused()) transitions_.confirm_all(address, ended.incarnation());
   } else if (next == Next::dead) {
     out.notices.emplace_back(DeathProved{address, ended.incarnation(), ended.refused_helpers()});
-    declare(now, address, ringpop::Status::faulty, ended.incarnation(), out);
+    declare_status(now, address, ringpop::Status::faulty, ended.incarnation(), out);
   }
 }
 
 void Node::run_death_probes(Now now, Outbox& out) {
-  std::vector<std::string> due;  // collected first, because advance() may erase a probe
+  std::vector<std::string> due;  // collected first, because advance_death_probe() may erase a probe
   for (const auto& [address, probe] : death_probes_)
     if (probe.next_ping() <= now.steady) due.push_back(address);
   for (const std::string& address : due)
-    advance(now, address, death_probes_.at(address), DeathProbe::Next::ping, out);
+    advance_death_probe(now, address, death_probes_.at(address), DeathProbe::Next::ping, out);
 }
 
 }  // namespace ringside::swim

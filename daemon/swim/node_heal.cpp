@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::size_t heals_max = 4;  // concurrent attempts
 
-std::string why(const std::string& target, const Result<ringpop::Response>& answer) {
+std::string heal_error_text(const std::string& target, const Result<ringpop::Response>& answer) {
   if (!answer) return target + ": " + answer.error().message();
   const auto* rejection = std::get_if<ringpop::Rejection>(&*answer);
   return target + ": " + (rejection != nullptr ? rejection->message : "not the answer that was asked for");
@@ -19,29 +19,30 @@ std::string why(const std::string& target, const Result<ringpop::Response>& answ
 
 // Builds a `suspect` change. It must keep the member's labels, because a suspect stays in the ring, and its
 // keys would move if it lost its name or weight.
-ringpop::Change suspicion(const std::string& address, std::int64_t incarnation,
-                          const ringpop::Labels& labels) {
+ringpop::Change make_suspicion(const std::string& address, std::int64_t incarnation,
+                               const ringpop::Labels& labels) {
   return {address, ringpop::Status::suspect, incarnation, "", 0, labels};
 }
 
 // The members that each side has to suspect before the two lists can be merged. The changes have no source,
 // because gossip is never sent back to the member that it names as its source.
-struct Repair {
+struct SuspicionsBeforeMerge {
   std::vector<ringpop::Change> for_us;
   std::vector<ringpop::Change> for_them;
 };
 
-Repair repair(const Membership& ours, std::span<const ringpop::Change> theirs) {
-  Repair found;
+SuspicionsBeforeMerge find_suspicions_before_merge(const Membership& ours,
+                                                   std::span<const ringpop::Change> theirs) {
+  SuspicionsBeforeMerge found;
   for (const ringpop::Change& row : theirs) {
     const Member* known = ours.find(row.address);
     if (known == nullptr) continue;
     const Standing here{known->status, known->incarnation};  // labels are left out of the comparison
     const Standing there{row.status, row.incarnation};
     if (reachable(there.status) && !reachable(here.status) && overrides(here, there))
-      found.for_them.push_back(suspicion(row.address, here.incarnation, row.labels));
+      found.for_them.push_back(make_suspicion(row.address, here.incarnation, row.labels));
     if (reachable(here.status) && !reachable(there.status) && overrides(there, here))
-      found.for_us.push_back(suspicion(row.address, there.incarnation, known->labels));
+      found.for_us.push_back(make_suspicion(row.address, there.incarnation, known->labels));
   }
   return found;
 }
@@ -51,7 +52,7 @@ Repair repair(const Membership& ours, std::span<const ringpop::Change> theirs) {
 void Node::heal(Now now, std::optional<CommandId> command_id, std::span<const std::string> hosts,
                 Outbox& out) {
   out.measures.push_back({Stat::heal_started});
-  heal_clock_.saw_hosts(hosts.size());
+  heal_clock_.set_seed_count(hosts.size());
   if ((!ready_ && !command_id) || heals_.size() >= heals_max) {
     if (command_id) out.done.push_back({*command_id, {}, "too many heals are in progress"});
     return;
@@ -67,10 +68,10 @@ void Node::heal(Now now, std::optional<CommandId> command_id, std::span<const st
   }
   rng_.shuffle(std::span(attempt.targets));
   heals_.emplace(++last_heal_, std::move(attempt));
-  next_heal_target(now, last_heal_, out);
+  contact_next_heal_target(now, last_heal_, out);
 }
 
-void Node::next_heal_target(Now now, std::uint64_t number, Outbox& out) {
+void Node::contact_next_heal_target(Now now, std::uint64_t number, Outbox& out) {
   Heal& attempt = heals_.at(number);
   const std::size_t failures = attempt.errors.size();
   if (!attempt.targets.empty() && std::cmp_less(failures, std::max(config_.heal_failures_max, 1))) {
@@ -90,10 +91,10 @@ void Node::on_heal_list(Now now, const Call& call, const Answer& answer, Outbox&
   Heal& attempt = heals_.at(call.number);
   const auto* response = body_of<ringpop::JoinResponse>(answer);
   if (response == nullptr) {
-    attempt.errors.push_back(why(call.to, answer));
-    return next_heal_target(now, call.number, out);
+    attempt.errors.push_back(heal_error_text(call.to, answer));
+    return contact_next_heal_target(now, call.number, out);
   }
-  note_dialect(call.to, *response, out);
+  check_checksum_dialect(call.to, *response, out);
   attempt.reached.push_back(call.to);
   // Skips the targets that are live in the received list: they are in the same partition as its sender.
   for (const ringpop::Change& row : response->membership)
@@ -104,27 +105,27 @@ void Node::on_heal_list(Now now, const Call& call, const Answer& answer, Outbox&
     become_ready(now, 1, out);
   }
 
-  std::vector<ringpop::Change> tell;
-  const Repair first = repair(members_, response->membership);
-  if (!first.for_us.empty() || !first.for_them.empty()) {
-    heal_clock_.repaired(now.steady);
-    apply(now, first.for_us, Learned::by_gossip, call.to, out);
-    tell = first.for_them;
+  std::vector<ringpop::Change> changes_to_send;
+  const SuspicionsBeforeMerge suspicions = find_suspicions_before_merge(members_, response->membership);
+  if (!suspicions.for_us.empty() || !suspicions.for_them.empty()) {
+    heal_clock_.on_suspicions_sent(now.steady);
+    apply(now, suspicions.for_us, Learned::by_gossip, call.to, out);
+    changes_to_send = suspicions.for_them;
   } else {
     apply(now, response->membership, Learned::by_list, call.to, out);
-    tell = members_.as_changes();
+    changes_to_send = members_.as_changes();
   }
-  if (tell.empty()) return next_heal_target(now, call.number, out);
+  if (changes_to_send.empty()) return contact_next_heal_target(now, call.number, out);
   // The ping bypasses dissemination_, because these changes are for the target only.
-  send(now, {&Node::on_heal_pong, call.number}, call.to,
-       ringpop::Ping{config_.app, self(), me().incarnation, checksum(), std::move(tell)},
+  send(now, {&Node::on_heal_ping_response, call.number}, call.to,
+       ringpop::Ping{config_.app, self(), me().incarnation, checksum(), std::move(changes_to_send)},
        config_.ping_timeout, out);
 }
 
-void Node::on_heal_pong(Now now, const Call& call, const Answer& answer, Outbox& out) {
+void Node::on_heal_ping_response(Now now, const Call& call, const Answer& answer, Outbox& out) {
   if (body_of<ringpop::PingResponse>(answer) == nullptr)
-    heals_.at(call.number).errors.push_back(why(call.to, answer));
-  next_heal_target(now, call.number, out);
+    heals_.at(call.number).errors.push_back(heal_error_text(call.to, answer));
+  contact_next_heal_target(now, call.number, out);
 }
 
 }  // namespace ringside::swim

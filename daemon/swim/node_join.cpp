@@ -40,7 +40,7 @@ void Node::on_seed_list(Now now, const Call& call, const Answer& answer, Outbox&
     turned_away = rejection->type != other_member_rejection;
     error = seed + ": " + rejection->message;
   } else if (const auto* response = std::get_if<ringpop::JoinResponse>(&*answer)) {
-    note_dialect(seed, *response, out);
+    check_checksum_dialect(seed, *response, out);
     merge_join_response(now, seed, *response, out);
   } else {
     error = seed + ": not an answer to a join";
@@ -58,25 +58,29 @@ void Node::on_seed_list(Now now, const Call& call, const Answer& answer, Outbox&
 void Node::merge_join_response(Now now, const std::string& peer, const ringpop::JoinResponse& response,
                                Outbox& out) {
   if (!ready_) {
-    past_.damp_scores.push_back(
+    previous_run_.damp_scores.push_back(
         static_cast<int>(std::clamp<std::int64_t>(response.damp_score, 0, DampScore::most)));
-    past_.was_faulty = past_.was_faulty || std::ranges::any_of(response.membership, [&](const auto& row) {
-                         return row.address == self() && row.status == ringpop::Status::faulty;
-                       });
+    previous_run_.was_faulty =
+        previous_run_.was_faulty || std::ranges::any_of(response.membership, [&](const auto& row) {
+          return row.address == self() && row.status == ringpop::Status::faulty;
+        });
   }
   apply(now, response.membership, Learned::by_join, peer, out);
 }
 
 // Reports a peer that uses the other checksum format. The member lists still converge, but the checksums
 // never match, which causes needless full syncs (spec F.1).
-void Node::note_dialect(const std::string& peer, const ringpop::JoinResponse& response, Outbox& out) {
-  if (response.membership_checksum == 0 || other_dialect_.size() >= config_.members_max) return;
+void Node::check_checksum_dialect(const std::string& peer, const ringpop::JoinResponse& response,
+                                  Outbox& out) {
+  if (response.membership_checksum == 0 || other_dialect_peers_.size() >= config_.members_max) return;
   const bool ours_is_go = config_.checksum == ChecksumDialect::go;
-  const auto of = [&](ChecksumDialect dialect) { return membership_checksum(response.membership, dialect); };
+  const auto checksum_in = [&](ChecksumDialect dialect) {
+    return membership_checksum(response.membership, dialect);
+  };
   const bool differs =
-      of(config_.checksum) != response.membership_checksum &&
-      of(ours_is_go ? ChecksumDialect::node : ChecksumDialect::go) == response.membership_checksum;
-  if (differs && other_dialect_.insert(peer).second)
+      checksum_in(config_.checksum) != response.membership_checksum &&
+      checksum_in(ours_is_go ? ChecksumDialect::node : ChecksumDialect::go) == response.membership_checksum;
+  if (differs && other_dialect_peers_.insert(peer).second)
     out.notices.emplace_back(OtherDialect{peer, !ours_is_go});
 }
 
@@ -87,21 +91,21 @@ void Node::become_ready(Now now, int joined, Outbox& out) {
   out.measures.push_back({Stat::join_time, micros(now.steady - joiner_.began().value_or(now.steady))});
   catch_up_.start(now.steady);
   heal_clock_.start(now.steady);
-  own_.reach.request(now.steady);
+  own_state_.reachability.request(now.steady);
   if (reachable(me().status)) announce_self(now);
-  const auto first =
+  const auto first_period_delay_ms =
       static_cast<std::int64_t>(rng_.below(static_cast<std::uint64_t>(config_.period.count()) + 1));
-  prober_.start(now.steady + Millis(first));
+  prober_.start(now.steady + Millis(first_period_delay_ms));
   for (const std::string& address : namesakes()) resolve_name_conflict(now, address, out);
-  own_.score.raise_to(now.steady, agreed_score(past_.damp_scores));
-  if (past_.was_faulty) own_.score.add(now.steady, DampScore::penalty);
+  own_state_.score.raise_to(now.steady, agreed_score(previous_run_.damp_scores));
+  if (previous_run_.was_faulty) own_state_.score.add(now.steady, DampScore::penalty);
   consider_damping(now, out);
 }
 
 void Node::catch_up_now(Now now, Outbox& out) {
-  catch_up_.take();
-  auto others = pick_others(catch_up_.last_peer, 1);
-  if (others.empty()) others = members_.pingable_but("");
+  catch_up_.on_fetch_started();
+  auto others = pick_verified_peers(catch_up_.last_peer, 1);
+  if (others.empty()) others = members_.pingable_except("");
   if (others.empty()) return;
   catch_up_.last_peer = *others[rng_.below(others.size())];
   request_list(now, {&Node::on_catch_up_list}, catch_up_.last_peer, out);
@@ -111,7 +115,7 @@ void Node::catch_up_now(Now now, Outbox& out) {
 void Node::on_catch_up_list(Now now, const Call& call, const Answer& answer, Outbox& out) {
   const auto* response = body_of<ringpop::JoinResponse>(answer);
   if (response == nullptr) return;
-  note_dialect(call.to, *response, out);
+  check_checksum_dialect(call.to, *response, out);
   apply(now, response->membership, Learned::by_catch_up, call.to, out);
 }
 

@@ -18,7 +18,7 @@ using namespace std::chrono_literals;
 
 // Whether the changes are a whole member list (spec D.3). A list has its sender as the source of every row,
 // whereas in gossip the source of an `alive` change is always the member itself.
-bool is_list(std::span<const ringpop::Change> changes) {
+bool is_full_member_list(std::span<const ringpop::Change> changes) {
   return std::ranges::any_of(changes, [](const ringpop::Change& change) {
     return change.status == ringpop::Status::alive && change.source != change.address;
   });
@@ -31,38 +31,39 @@ void Node::start_period(Now now, Outbox& out) {
     return members_.pingable(address) || left_members_.is_probed(address);
   });
   if (target == nullptr) return end_period(now, out);
-  const Duration wait = unheard(now) ? Duration(config_.ping_timeout_min) : health_.stretch(ping_wait());
+  const Duration wait =
+      seems_cut_off(now) ? Duration(config_.ping_timeout_min) : health_.stretch(adaptive_ping_timeout());
   const Prober::Target probed{*target, members_.find(*target)->incarnation};
   const std::uint64_t probe = prober_.begin(now.steady, probed, now.steady + wait);
-  send_ping(now, {&Node::on_probe_pong, probe}, *target, wait, out);
+  send_ping(now, {&Node::on_probe_ping_response, probe}, *target, wait, out);
 }
 
 // Returns the ping timeout: ten times the usual duration of a probe (including its ping-reqs), clamped to
 // [ping_timeout_min, ping_timeout].
-Duration Node::ping_wait() const {
+Duration Node::adaptive_ping_timeout() const {
   const Duration least = std::min(config_.ping_timeout_min, config_.ping_timeout);
   return std::clamp<Duration>(10 * prober_.usual_time(), least, config_.ping_timeout);
 }
 
 // Whether no peer has been heard from for a while, which suggests that this node is cut off. Probes then use
 // short timeouts, because frequent pings restore contact sooner once the network is back.
-bool Node::unheard(Now now) const {
-  constexpr auto a_while = 3s;
-  return config_.ping_timeout_min < config_.ping_timeout && now.steady - heard_at_ > a_while;
+bool Node::seems_cut_off(Now now) const {
+  constexpr auto silence_threshold = 3s;
+  return config_.ping_timeout_min < config_.ping_timeout && now.steady - heard_at_ > silence_threshold;
 }
 
 void Node::end_period(Now now, Outbox& out, bool reached) {
   const bool probed = !prober_.resting();
-  if (unheard(now))
-    prober_.end_unheard(now.steady);
+  if (seems_cut_off(now))
+    prober_.end_while_cut_off(now.steady);
   else
     prober_.end(now.steady, reached, 1 + health_.score());
   if (probed) {
     out.measures.push_back({Stat::period_time, micros(prober_.last_time())});
     out.measures.push_back({Stat::period_delay, micros(prober_.delay())});
   }
-  for (const CommandId command_id : ticks_) out.done.push_back({command_id, {}, ""});
-  ticks_.clear();
+  for (const CommandId command_id : pending_tick_commands_) out.done.push_back({command_id, {}, ""});
+  pending_tick_commands_.clear();
 }
 
 void Node::send_ping(Now now, Purpose purpose, const std::string& target, Duration wait, Outbox& out) {
@@ -85,51 +86,52 @@ bool Node::handle_ping_response(Now now, const Call& call, const Answer& answer,
   if (rejection == nullptr || rejection->type != "ringpop.not-ready") {
     const auto* response = body_of<ringpop::PingResponse>(answer);
     if (response == nullptr) return false;
-    dissemination_.delivered(call.carried);
-    apply(now, response->changes, is_list(response->changes) ? Learned::by_list : Learned::by_gossip,
-          response->source, out);
-    if (response->checksum != checksum()) catch_up_.differs(now.steady);
+    dissemination_.delivered(call.last_change_sent);
+    apply(now, response->changes,
+          is_full_member_list(response->changes) ? Learned::by_list : Learned::by_gossip, response->source,
+          out);
+    if (response->checksum != checksum()) catch_up_.on_checksum_differs(now.steady);
     if (!response->source.empty() && response->source != call.to) return false;
   }
   out.measures.push_back({time, micros(now.steady - call.sent)});
-  if (!pauses_.paused_since(call.sent)) members_.measured(call.to, now.steady - call.sent);
-  reached(now, call.to, out);
+  if (!pauses_.paused_since(call.sent)) members_.record_round_trip(call.to, now.steady - call.sent);
+  mark_verified(now, call.to, out);
   forget_failed_pings(now, out);
   return true;
 }
 
-void Node::on_probe_pong(Now now, const Call& call, const Answer& answer, Outbox& out) {
+void Node::on_probe_ping_response(Now now, const Call& call, const Answer& answer, Outbox& out) {
   const std::string& target = call.to;
   const bool answered = handle_ping_response(now, call, answer, out);
   if (!prober_.pinging(call.number)) return;
   if (answered) {
-    left_members_.answered(now.steady, target);
+    left_members_.on_ping_answered(now.steady, target);
     health_.add(-1);
     return end_period(now, out);
   }
   if (pauses_.paused_since(call.sent)) return end_period(now, out, false);  // this process paused: no verdict
   out.notices.emplace_back(ProbeFailed{target});
   failed_ping_sent_ = call.sent;
-  const DeathProbe::PingResult result = result_of(call, answer);
-  if (result == DeathProbe::PingResult::silent) own_.reach.own_ping_failed();
+  const DeathProbe::PingResult result = classify_failed_ping(call, answer);
+  if (result == DeathProbe::PingResult::silent) own_state_.reachability.own_ping_failed();
   if (!members_.pingable(target)) {  // a target with status `leave` cannot become suspect
     end_period(now, out, false);
-    return on_left_miss(now, target, result, out);
+    return on_left_member_missed_ping(now, target, result, out);
   }
   if (result != DeathProbe::PingResult::silent && continue_as_death_probe(now, prober_.target(), result, out))
     return end_period(now, out, false);
   ask_helpers(now, call.number, out);
 }
 
-std::vector<const std::string*> Node::pick_others(std::string_view but, int most) {
-  std::vector<const std::string*> others = members_.pingable_but(but);
+std::vector<const std::string*> Node::pick_verified_peers(std::string_view excluded, int most) {
+  std::vector<const std::string*> others = members_.pingable_except(excluded);
   std::erase_if(others, [this](const std::string* address) { return unverified_.contains(*address); });
   rng_.shuffle(std::span(others));
   others.resize(std::min(others.size(), static_cast<std::size_t>(std::max(most, 0))));
   return others;
 }
 
-std::vector<const std::string*> Node::pick_living(int most) {
+std::vector<const std::string*> Node::pick_gossiping_peers(int most) {
   std::vector<const std::string*> living;
   for (const auto& [address, member] : members_.rows())
     if (address != self() && still_gossips(member.status, member.labels)) living.push_back(&address);
@@ -141,7 +143,7 @@ std::vector<const std::string*> Node::pick_living(int most) {
 // A draining member normally gets updates by pinging the members of the ring. If the ring is empty it would
 // get them late, so it is told directly.
 std::vector<const std::string*> Node::pick_urgent_recipients() {
-  auto listeners = pick_living(config_.death_fanout);
+  auto listeners = pick_gossiping_peers(config_.death_fanout);
   if (members_.pingable_count() > 0) return listeners;
   std::vector<const std::string*> draining;
   for (const auto& [address, member] : members_.rows())
@@ -168,42 +170,42 @@ HelperReport Node::handle_ping_req_response(Now now, const Call& call, const Ans
   if (!answer && answer.error() == make_error_code(Errc::refused)) return HelperReport::gone;
   const auto* response = body_of<ringpop::PingReqResponse>(answer);
   if (response == nullptr) return HelperReport::nothing;
-  dissemination_.delivered(call.carried);
+  dissemination_.delivered(call.last_change_sent);
   out.measures.push_back({Stat::ping_req_time, micros(now.steady - call.sent)});
-  apply(now, response->changes, is_list(response->changes) ? Learned::by_list : Learned::by_gossip, call.to,
-        out);
+  apply(now, response->changes,
+        is_full_member_list(response->changes) ? Learned::by_list : Learned::by_gossip, call.to, out);
   if (response->ping_status) return HelperReport::reachable;
   return response->refused ? HelperReport::refused : HelperReport::unreachable;
 }
 
 void Node::ask_helpers(Now now, std::uint64_t probe, Outbox& out) {
   const std::string& target = prober_.target().address;
-  const auto helpers = pick_others(target, config_.ping_req_size);
+  const auto helpers = pick_verified_peers(target, config_.ping_req_size);
   if (helpers.empty()) {
     health_.add(1);  // no helper can confirm the failure, so this node may be at fault
-    return conclude(now, Prober::Outcome::unreachable, out);
+    return conclude_probe(now, Prober::Outcome::unreachable, out);
   }
-  const Duration wait = unheard(now) ? 2 * config_.ping_timeout_min : config_.ping_req_timeout;
-  prober_.ask(now.steady, helpers.size(), now.steady + wait);
-  send_ping_reqs(now, {&Node::on_probe_help, probe}, helpers, target, wait, out);
+  const Duration wait = seems_cut_off(now) ? 2 * config_.ping_timeout_min : config_.ping_req_timeout;
+  prober_.on_helpers_asked(now.steady, helpers.size(), now.steady + wait);
+  send_ping_reqs(now, {&Node::on_probe_ping_req_response, probe}, helpers, target, wait, out);
 }
 
-void Node::on_probe_help(Now now, const Call& call, const Answer& answer, Outbox& out) {
-  HelperReport says = handle_ping_req_response(now, call, answer, out);
+void Node::on_probe_ping_req_response(Now now, const Call& call, const Answer& answer, Outbox& out) {
+  HelperReport report = handle_ping_req_response(now, call, answer, out);
   // Let the helper vouch for a new member. Otherwise, a member that only this node can't reach would never
   // enter this node's ring.
-  if (says == HelperReport::reachable)
+  if (report == HelperReport::reachable)
     if (const std::string& target = body_of<ringpop::PingReqResponse>(answer)->target;
-        unverified_.vouched(target, call.to))
-      reached(now, target, out);
+        unverified_.record_voucher(target, call.to))
+      mark_verified(now, target, out);
   if (!prober_.asking(call.number)) return;  // the probe ended before this helper answered
-  if (pauses_.paused_since(call.sent) && says != HelperReport::reachable) says = HelperReport::nothing;
-  if (says == HelperReport::reachable) count_failed_ping(now, call, prober_.target().address, out);
-  const auto outcome = prober_.on_helper(now.steady, call.to, says);
-  if (outcome) conclude(now, *outcome, out);
+  if (pauses_.paused_since(call.sent) && report != HelperReport::reachable) report = HelperReport::nothing;
+  if (report == HelperReport::reachable) count_failed_ping(now, call, prober_.target().address, out);
+  const auto outcome = prober_.on_helper(now.steady, call.to, report);
+  if (outcome) conclude_probe(now, *outcome, out);
 }
 
-void Node::conclude(Now now, Prober::Outcome outcome, Outbox& out) {
+void Node::conclude_probe(Now now, Prober::Outcome outcome, Outbox& out) {
   // Each silent helper worsens this node's health score, because the fault may be this node's own.
   const bool reached = outcome == Prober::Outcome::reachable;
   if (!reached) health_.add(prober_.silent_helpers());
@@ -211,7 +213,7 @@ void Node::conclude(Now now, Prober::Outcome outcome, Outbox& out) {
   end_period(now, out, reached);
   if (outcome == Prober::Outcome::inconclusive) on_inconclusive(now, target.address, out);
   if (outcome != Prober::Outcome::unreachable) return;
-  declare(now, target.address, ringpop::Status::suspect, target.incarnation, out);
+  declare_status(now, target.address, ringpop::Status::suspect, target.incarnation, out);
   // A helper that also failed to reach the target confirms the suspicion (Lifeguard). So the suspicion
   // does not have to wait until the helper probes the target in its own rotation.
   for (const std::string& witness : prober_.witnesses())
@@ -227,76 +229,80 @@ void Node::on_inconclusive(Now now, const std::string& address, Outbox& out) {
   if (now.steady - isolated_since_ < 3 * config_.suspect_timeout) return;
   for (const MemberRow& row : members_.as_rows())
     if (row.status == ringpop::Status::alive && row.address != self())
-      declare(now, row.address, ringpop::Status::suspect, row.incarnation, out);
+      declare_status(now, row.address, ringpop::Status::suspect, row.incarnation, out);
 }
 
 void Node::accuse(Now now, const std::string& address, Outbox& out) {
   if (!members_.pingable(address)) return;
   const std::int64_t incarnation = members_.find(address)->incarnation;
-  declare(now, address, ringpop::Status::suspect, incarnation, out);
+  declare_status(now, address, ringpop::Status::suspect, incarnation, out);
   transitions_.confirm_all(address, incarnation);
 }
 
 // Handles a missed ping to a member with status `leave`. The member may still be running turns, and perhaps
 // only the link to it has failed, so helpers are asked until Config::left_member_max_wait has passed.
-void Node::on_left_miss(Now now, const std::string& address, DeathProbe::PingResult result, Outbox& out) {
+void Node::on_left_member_missed_ping(Now now, const std::string& address, DeathProbe::PingResult result,
+                                      Outbox& out) {
   if (result != DeathProbe::PingResult::refused && left_members_.may_retry_ping(now.steady, address))
-    return send_ping_reqs(now, {&Node::on_left_help}, pick_others(address, config_.ping_req_size), address,
+    return send_ping_reqs(now, {&Node::on_left_member_ping_req_response},
+                          pick_verified_peers(address, config_.ping_req_size), address,
                           config_.ping_req_timeout, out);
-  if (left_members_.failed(now.steady, address))
-    declare(now, address, ringpop::Status::tombstone, members_.find(address)->incarnation, out);
+  if (left_members_.on_ping_failed(now.steady, address))
+    declare_status(now, address, ringpop::Status::tombstone, members_.find(address)->incarnation, out);
 }
 
 void Node::ping_left_members(Now now, Outbox& out) {
   while (const auto address = left_members_.take_ping(now.steady)) {
     const auto incarnation = static_cast<std::uint64_t>(members_.find(*address)->incarnation);
-    send_ping(now, {&Node::on_left_pong, incarnation}, *address, health_.stretch(ping_wait()), out);
+    send_ping(now, {&Node::on_left_member_ping_response, incarnation}, *address,
+              health_.stretch(adaptive_ping_timeout()), out);
   }
 }
 
-void Node::on_left_pong(Now now, const Call& call, const Answer& answer, Outbox& out) {
+void Node::on_left_member_ping_response(Now now, const Call& call, const Answer& answer, Outbox& out) {
   const bool answered = handle_ping_response(now, call, answer, out);
   const Member* member = members_.find(call.to);
   const bool has_changed = member == nullptr || std::cmp_not_equal(member->incarnation, call.number);
   // A draining member loses its sessions and pinned keys once it counts as silent, so retry after a single
   // late response.
   if (!answered && !has_changed && !left_members_.silent(call.to) &&
-      result_of(call, answer) != DeathProbe::PingResult::refused &&
-      (!call.requester.again || pauses_.paused_since(call.sent)))
-    return send_ping(now, {.on_answer = call.on_answer, .number = call.number, .requester = {.again = true}},
+      classify_failed_ping(call, answer) != DeathProbe::PingResult::refused &&
+      (!call.requester.is_retry || pauses_.paused_since(call.sent)))
+    return send_ping(now,
+                     {.on_answer = call.on_answer, .number = call.number, .requester = {.is_retry = true}},
                      call.to, health_.stretch(config_.ping_timeout), out);
   left_members_.end_ping();
-  if (answered) return left_members_.answered(now.steady, call.to);
+  if (answered) return left_members_.on_ping_answered(now.steady, call.to);
   if (has_changed) return;
   out.notices.emplace_back(ProbeFailed{call.to});
-  on_left_miss(now, call.to, result_of(call, answer), out);
+  on_left_member_missed_ping(now, call.to, classify_failed_ping(call, answer), out);
 }
 
-void Node::on_left_help(Now now, const Call& call, const Answer& answer, Outbox& out) {
+void Node::on_left_member_ping_req_response(Now now, const Call& call, const Answer& answer, Outbox& out) {
   if (handle_ping_req_response(now, call, answer, out) == HelperReport::reachable)
-    left_members_.answered(now.steady, body_of<ringpop::PingReqResponse>(answer)->target);
+    left_members_.on_ping_answered(now.steady, body_of<ringpop::PingReqResponse>(answer)->target);
 }
 
 void Node::ping_newcomers(Now now, Outbox& out) {
-  while (const auto address = unverified_.take(now.steady)) {
+  while (const auto address = unverified_.take_due_ping(now.steady)) {
     const Member* member = members_.find(*address);
     assert(member != nullptr);
     // A member whose app is down is pinged too, so that it can own keys as soon as the app is ready.
     if (still_gossips(member->status, member->labels))
-      send_ping(now, {&Node::on_newcomer_pong}, *address, ping_wait(), out);
+      send_ping(now, {&Node::on_newcomer_ping_response}, *address, adaptive_ping_timeout(), out);
     else
-      not_reached(now, *address, out);
+      on_newcomer_unreached(now, *address, out);
   }
 }
 
 // A new member that does not answer is not suspected here: it may be starting, and regular probes cover it.
-void Node::on_newcomer_pong(Now now, const Call& call, const Answer& answer, Outbox& out) {
-  if (!handle_ping_response(now, call, answer, out)) not_reached(now, call.to, out);
+void Node::on_newcomer_ping_response(Now now, const Call& call, const Answer& answer, Outbox& out) {
+  if (!handle_ping_response(now, call, answer, out)) on_newcomer_unreached(now, call.to, out);
 }
 
-void Node::reached(Now now, const std::string& address, Outbox& out) {
+void Node::mark_verified(Now now, const std::string& address, Outbox& out) {
   if (!unverified_.contains(address)) return;
-  give_up_place(address, out);
+  release_predecessor(address, out);
   unverified_.remove(now.steady, address);
   if (members_.verify(address)) out.notices.emplace_back(RingInputChanged{});
   if (!ready_ || config_.name.empty()) return;
@@ -309,29 +315,30 @@ void Node::reached(Now now, const std::string& address, Outbox& out) {
   resolve_name_conflict(now, address, out);
 }
 
-void Node::not_reached(Now now, const std::string& newcomer, Outbox& out) {
-  unverified_.failed(now.steady, newcomer);
-  give_up_place(newcomer, out);
+void Node::on_newcomer_unreached(Now now, const std::string& newcomer, Outbox& out) {
+  unverified_.on_ping_failed(now.steady, newcomer);
+  release_predecessor(newcomer, out);
 }
 
-// If `successor` is a member's new address, removes the old address that keep_places() kept in the ring.
-void Node::give_up_place(std::string_view successor, Outbox& out) {
-  const std::string name = unverified_.take_place(successor);
-  if (!name.empty() && members_.give_up_places(name)) out.notices.emplace_back(RingInputChanged{});
+// If `successor` is a member's new address, removes the old address that hold_predecessors_in_ring() kept in
+// the ring.
+void Node::release_predecessor(std::string_view successor, Outbox& out) {
+  const std::string name = unverified_.take_predecessor(successor);
+  if (!name.empty() && members_.release_held_places(name)) out.notices.emplace_back(RingInputChanged{});
 }
 
-void Node::send_urgent(Now now, Outbox& out) {
-  urgent_.take(now.steady);
-  auto peers = pick_others("", config_.death_fanout);
+void Node::send_urgent_pings(Now now, Outbox& out) {
+  urgent_gossip_.on_sent(now.steady);
+  auto peers = pick_verified_peers("", config_.death_fanout);
   // Several members may enter an empty ring at the same time. Each of them owns all keys until it hears of
   // the others, so tell members outside the ring too.
   if (peers.empty()) peers = pick_urgent_recipients();
   for (const std::string* address : peers)
-    send_ping(now, {&Node::on_urgent_pong}, *address, ping_wait(), out);
+    send_ping(now, {&Node::on_urgent_ping_response}, *address, adaptive_ping_timeout(), out);
 }
 
 // A failed urgent ping causes no suspicion: its only purpose is to spread changes.
-void Node::on_urgent_pong(Now now, const Call& call, const Answer& answer, Outbox& out) {
+void Node::on_urgent_ping_response(Now now, const Call& call, const Answer& answer, Outbox& out) {
   handle_ping_response(now, call, answer, out);
 }
 

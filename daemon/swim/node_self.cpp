@@ -41,33 +41,35 @@ ringpop::Labels own_labels(const Config& config, const char* reason, bool gone =
   return with_nonce;
 }
 
-const char* reason_of(App app) {
+const char* app_label_value(App app) {
   if (app == App::excluded) return is_excluded;
   return app == App::ready ? nullptr : app == App::down ? app_is_down : app_is_absent;
 }
 
 }  // namespace
 
-Member Node::first_self(const Config& config, Now now) {
-  const ringpop::Labels labels = own_labels(config, reason_of(config.app_state));
+Member Node::initial_own_row(const Config& config, Now now) {
+  const ringpop::Labels labels = own_labels(config, app_label_value(config.app_state));
   return {.status = config.app_state == App::ready ? ringpop::Status::alive : ringpop::Status::leave,
           .label_checksum = label_checksum(labels),
           .incarnation = now.wall.time_since_epoch().count(),
           .labels = labels};
 }
 
-ringpop::Labels Node::labels_in(ringpop::Status status) const {
-  if (status != ringpop::Status::leave || own_.left || own_.yielded)
-    return own_labels(config_, nullptr, own_.gone);
-  if (own_.reach.unreachable() || cannot_call()) return own_labels(config_, is_unreachable);
-  return own_labels(config_, own_.app == App::ready && own_.damped ? is_damped : reason_of(own_.app));
+ringpop::Labels Node::own_labels_for(ringpop::Status status) const {
+  if (status != ringpop::Status::leave || own_state_.left || own_state_.yielded)
+    return own_labels(config_, nullptr, own_state_.gone);
+  if (own_state_.reachability.unreachable() || cannot_call()) return own_labels(config_, is_unreachable);
+  return own_labels(config_, own_state_.app == App::ready && own_state_.damped
+                                 ? is_damped
+                                 : app_label_value(own_state_.app));
 }
 
 void Node::set_self(Now now, ringpop::Status status, std::int64_t above, Outbox& out) {
   const ringpop::Status before = me().status;
   const std::int64_t incarnation =
       std::max({now.wall.time_since_epoch().count(), me().incarnation + 1, above + 1});
-  const bool ring_changed = members_.set_self(status, incarnation, labels_in(status));
+  const bool ring_changed = members_.set_self(status, incarnation, own_labels_for(status));
   dissemination_.record(change_of(self(), me()));
   out.measures.push_back({Stat::changes_declared, 1, status});
   out.notices.emplace_back(
@@ -76,11 +78,11 @@ void Node::set_self(Now now, ringpop::Status status, std::int64_t above, Outbox&
 }
 
 void Node::update_self(Now now, Outbox& out) {
-  if (own_.left && me().status == ringpop::Status::faulty) return;  // see evict_self()
-  const bool out_of_ring =
-      own_.left || own_.yielded || own_.damped || is_kept_out() || cannot_call() || own_.app != App::ready;
+  if (own_state_.left && me().status == ringpop::Status::faulty) return;  // see evict_self()
+  const bool out_of_ring = own_state_.left || own_state_.yielded || own_state_.damped ||
+                           is_out_as_unreachable() || cannot_call() || own_state_.app != App::ready;
   const auto status = out_of_ring ? ringpop::Status::leave : ringpop::Status::alive;
-  if (me().status == status && me().labels == labels_in(status)) return;
+  if (me().status == status && me().labels == own_labels_for(status)) return;
   const bool was_in_ring = reachable(me().status);
   set_self(now, status, 0, out);
   if (!ready_) return;
@@ -92,61 +94,65 @@ void Node::update_self(Now now, Outbox& out) {
 // Gossips this node's row at once, because the rings differ until the others know whether this node owns
 // keys.
 void Node::announce_self(Now now) {
-  if (config_.death_fanout > 0) urgent_.add(now.steady);
+  if (config_.death_fanout > 0) urgent_gossip_.add(now.steady);
 }
 
 void Node::apply_wanted_app(Now now, Outbox& out) {
-  if (own_.app == own_.wanted_app) return;
-  own_.app = own_.wanted_app;
-  own_.next_app_change = now.steady + config_.app_pause;
-  if (own_.app == App::ready && std::exchange(own_.app_was_ready, true)) count_own_return(now, out);
+  if (own_state_.app == own_state_.wanted_app) return;
+  own_state_.app = own_state_.wanted_app;
+  own_state_.next_app_change = now.steady + config_.app_pause;
+  if (own_state_.app == App::ready && std::exchange(own_state_.app_was_ready, true))
+    count_own_return(now, out);
   update_self(now, out);
 }
 
 void Node::count_own_return(Now now, Outbox& out) {
-  own_.score.add(now.steady, DampScore::penalty);
+  own_state_.score.add(now.steady, DampScore::penalty);
   consider_damping(now, out);
 }
 
 void Node::consider_damping(Now now, Outbox& out) {
-  if (!config_.damping.enabled || !ready_ || own_.damped || own_.left) return;
-  const int score = own_.score.at(now.steady);
+  if (!config_.damping.enabled || !ready_ || own_state_.damped || own_state_.left) return;
+  const int score = own_state_.score.at(now.steady);
   if (score < config_.damping.suppress) return;
   const auto others = static_cast<std::size_t>(
       std::ranges::count_if(members_.rows(), [](const auto& row) { return damped(row.member); }));
   if (!may_damp(members_.living_count() + 1, others, members_.pingable_count(),
                 config_.damping.max_share.value))
     return;  // the ring cannot spare this node; the check is repeated when this node next flaps
-  own_.damped = true;
-  own_.damped_until = std::max(own_.score.falls_to(config_.damping.reuse), now.steady + Millis(1));
+  own_state_.damped = true;
+  own_state_.damped_until =
+      std::max(own_state_.score.falls_to(config_.damping.reuse), now.steady + Millis(1));
   out.notices.emplace_back(
-      Damped{score, std::chrono::duration_cast<Millis>(own_.damped_until - now.steady).count()});
+      Damped{score, std::chrono::duration_cast<Millis>(own_state_.damped_until - now.steady).count()});
   update_self(now, out);
 }
 
 void Node::end_damping(Now now, Outbox& out) {
-  own_.damped = false;
-  own_.damped_until = never;
+  own_state_.damped = false;
+  own_state_.damped_until = never;
   out.notices.emplace_back(DampingEnded{});
   update_self(now, out);
 }
 
 // Asks helpers to ping this node. The helpers are verified members or, if there are none, any live members.
 void Node::check_inbound_reachability(Now now, Outbox& out) {
-  std::vector<const std::string*> helpers = pick_others("", config_.ping_req_size);
-  if (helpers.empty()) helpers = pick_living(config_.ping_req_size);
-  const std::uint64_t check = own_.reach.begin(now.steady, helpers.size());
-  send_ping_reqs(now, {&Node::on_reach_help, check}, helpers, self(), config_.ping_req_timeout, out);
+  std::vector<const std::string*> helpers = pick_verified_peers("", config_.ping_req_size);
+  if (helpers.empty()) helpers = pick_gossiping_peers(config_.ping_req_size);
+  const std::uint64_t check = own_state_.reachability.begin(now.steady, helpers.size());
+  send_ping_reqs(now, {&Node::on_reachability_response, check}, helpers, self(), config_.ping_req_timeout,
+                 out);
 }
 
-void Node::on_reach_help(Now now, const Call& call, const Answer& answer, Outbox& out) {
-  HelperReport says = handle_ping_req_response(now, call, answer, out);
+void Node::on_reachability_response(Now now, const Call& call, const Answer& answer, Outbox& out) {
+  HelperReport report = handle_ping_req_response(now, call, answer, out);
   // A helper's failure to reach this node is ignored if this process was paused during the check.
-  if (pauses_.paused_since(call.sent) && says != HelperReport::reachable) says = HelperReport::nothing;
-  const auto verdict = own_.reach.on_helper(now.steady, call.number, says);
+  if (pauses_.paused_since(call.sent) && report != HelperReport::reachable) report = HelperReport::nothing;
+  const auto verdict = own_state_.reachability.on_helper(now.steady, call.number, report);
   if (!verdict) return;
   const bool is_reachable = *verdict == InboundReachability::Verdict::reachable;
-  out.notices.emplace_back(ReachabilityChecked{self(), is_reachable, call.to, says == HelperReport::refused});
+  out.notices.emplace_back(
+      ReachabilityChecked{self(), is_reachable, call.to, report == HelperReport::refused});
   if (ready_) update_self(now, out);
 }
 
@@ -154,18 +160,19 @@ void Node::on_reach_help(Now now, const Call& call, const Answer& answer, Outbox
 // because the ping may then just have been late.
 void Node::count_failed_ping(Now now, const Call& call, const std::string& target, Outbox& out) {
   if (!config_.verify_newcomers || now.steady - call.sent >= config_.ping_timeout_min) return;
-  own_.failed_pings.add(target, members_.pingable_count());
+  own_state_.failed_pings.add(target, members_.pingable_count());
   if (cannot_call()) update_self(now, out);
 }
 
 void Node::forget_failed_pings(Now now, Outbox& out) {
-  if (std::exchange(own_.failed_pings, {}).are_blocked()) update_self(now, out);
+  if (std::exchange(own_state_.failed_pings, {}).are_blocked()) update_self(now, out);
 }
 
 // The last member stays in the ring even if nobody can connect to it, because an empty ring can't serve any
 // requests.
-bool Node::is_kept_out() const {
-  return own_.reach.unreachable() && std::ranges::any_of(members_.rows(), [this](const auto& row) {
+bool Node::is_out_as_unreachable() const {
+  return own_state_.reachability.unreachable() &&
+         std::ranges::any_of(members_.rows(), [this](const auto& row) {
            return row.address != self() && in_ring(row.member);
          });
 }
@@ -182,7 +189,7 @@ void Node::move(Now now, const std::string& address, Outbox& out) {
   const std::int64_t incarnation =
       std::max({now.wall.time_since_epoch().count(), me().incarnation + 1, theirs + 1});
   members_.move_self(address, incarnation);
-  own_.reach.moved(now.steady);
+  own_state_.reachability.on_address_changed(now.steady);
   out.notices.emplace_back(RingInputChanged{});
   if (!ready_) {  // this node has not joined yet, so it need not announce that the old address is dead
     members_.evict(old);
@@ -225,16 +232,16 @@ void Node::resolve_name_conflict(Now now, const std::string& address, Outbox& ou
   if (!is_new && last->second >= incarnation) return;  // this incarnation has been handled already
   last->second = incarnation;
 
-  // A row older than this process (own_.born) is probably left over from this member's previous run.
-  const bool is_past = std::tie(incarnation, address) < std::tie(own_.born, self());
+  // A row older than this process (own_state_.born) is probably left over from this member's previous run.
+  const bool is_past = std::tie(incarnation, address) < std::tie(own_state_.first_incarnation, self());
   const bool other_is_later = std::tie(incarnation, address) > std::tie(me().incarnation, self());
-  if (is_new && is_past) return declare(now, address, ringpop::Status::faulty, incarnation, out);
+  if (is_new && is_past) return declare_status(now, address, ringpop::Status::faulty, incarnation, out);
   out.notices.emplace_back(NameConflict{config_.name, self(), address});
   if (!other_is_later) return;  // the other member will leave the ring
   if (is_new) {                 // take a higher incarnation than the other member, so that it leaves
     set_self(now, me().status, incarnation, out);
   } else {
-    own_.yielded = true;
+    own_state_.yielded = true;
     set_self(now, ringpop::Status::leave, incarnation, out);
   }
 }

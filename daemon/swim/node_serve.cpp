@@ -35,7 +35,7 @@ void Node::serve(Now now, ReplyId id, const ringpop::Join& join, Outbox& out) {
   const Member* known = members_.find(join.source);
   const int score = known == nullptr || !config_.damping.enabled
                         ? 0
-                        : flaps_.score(now.steady, name_of(join.source, known->labels));
+                        : flap_scores_.score(now.steady, name_of(join.source, known->labels));
   out.replies.push_back(
       {id, ringpop::JoinResponse{config_.app, self(), members_.as_changes(), checksum(), score}});
   offer_to_joiner(now, join.source);
@@ -64,21 +64,21 @@ void Node::serve(Now now, ReplyId id, const ringpop::PingReq& ping_req, Outbox& 
     return;
   }
   const Requester requester{id, ping_req.source, ping_req.source_incarnation, ping_req.checksum};
-  send_ping(now, {.on_answer = &Node::on_pong_for_other, .requester = requester}, ping_req.target,
-            ping_wait(), out);
+  send_ping(now, {.on_answer = &Node::on_helper_ping_response, .requester = requester}, ping_req.target,
+            adaptive_ping_timeout(), out);
 }
 
 // Answers a ping-req once this node, the helper, has pinged the target. Only the requester changes the
 // target's status (spec B.1), and it needs to know whether the target's host refuses connections. A
 // connection that broke may have been stale, so the ping is then repeated once.
-void Node::on_pong_for_other(Now now, const Call& call, const Answer& answer, Outbox& out) {
+void Node::on_helper_ping_response(Now now, const Call& call, const Answer& answer, Outbox& out) {
   const bool answered = handle_ping_response(now, call, answer, out, Stat::ping_for_other_time);
   Requester requester = call.requester;
   if (!answered && pauses_.paused_since(call.sent))
     return reject(requester.reply, "error", "the helper was not running", out);
-  const auto result = answered ? DeathProbe::PingResult::alive : result_of(call, answer);
+  const auto result = answered ? DeathProbe::PingResult::alive : classify_failed_ping(call, answer);
   if (result == DeathProbe::PingResult::lost && config_.proof_of_death &&
-      !std::exchange(requester.again, true))
+      !std::exchange(requester.is_retry, true))
     return send_ping(now, {.on_answer = call.on_answer, .requester = requester}, call.to,
                      config_.ping_timeout, out);
   const bool refused = result == DeathProbe::PingResult::refused && config_.proof_of_death;
@@ -118,7 +118,7 @@ void Node::on_fetched_list(Now now, const Call& call, const Answer& answer, Outb
   const auto* response = body_of<ringpop::JoinResponse>(answer);
   // A failed fetch is retried when the next ping with a different checksum arrives.
   if (response == nullptr) return out.measures.push_back({Stat::full_sync_pull_failed});
-  note_dialect(call.to, *response, out);
+  check_checksum_dialect(call.to, *response, out);
   out.notices.emplace_back(FullSync{call.to, true, response->membership.size()});
   if (!apply(now, response->membership, Learned::by_list, call.to, out))
     out.measures.push_back({Stat::full_sync_pull_useless});

@@ -4,9 +4,8 @@
 
 namespace ringside::swim {
 
-Prober::Prober(Millis least_period)
-    : least_period_(std::max(least_period, Millis(1))), delay_(least_period_) {
-  took_.fill(least_period_);
+Prober::Prober(Millis min_period) : min_period_(std::max(min_period, Millis(1))), delay_(min_period_) {
+  period_times_.fill(min_period_);
 }
 
 void Prober::start(Instant first_period) {
@@ -28,26 +27,28 @@ std::uint64_t Prober::begin(Instant now, Target target, Instant answer_due) {
   witnesses_.clear();
   silent_helpers_ = 0;
   answer_due_ = answer_due;
-  return ++number_;
+  return ++probe_number_;
 }
 
-void Prober::ask(Instant now, std::size_t helpers, Instant answers_due) {
+void Prober::on_helpers_asked(Instant now, std::size_t helpers, Instant answers_due) {
   assert(phase_ == Phase::pinging && helpers > 0);
   phase_ = Phase::asking;
-  asked_ = now;
+  helpers_asked_at_ = now;
   helpers_deadline_ = never;
   helpers_left_ = helpers;
   answer_due_ = answers_due;
 }
 
-std::optional<Prober::Outcome> Prober::on_helper(Instant now, const std::string& helper, HelperReport says) {
+std::optional<Prober::Outcome> Prober::on_helper(Instant now, const std::string& helper,
+                                                 HelperReport report) {
   assert(phase_ == Phase::asking && helpers_left_ > 0);
   --helpers_left_;
-  switch (says) {
+  switch (report) {
     case HelperReport::reachable: return Outcome::reachable;
     case HelperReport::refused:
     case HelperReport::unreachable:
-      if (witnesses_.empty()) helpers_deadline_ = now + std::max<Duration>(now - asked_, least_period_);
+      if (witnesses_.empty())
+        helpers_deadline_ = now + std::max<Duration>(now - helpers_asked_at_, min_period_);
       witnesses_.push_back(helper);
       break;
     case HelperReport::gone:
@@ -58,29 +59,31 @@ std::optional<Prober::Outcome> Prober::on_helper(Instant now, const std::string&
 }
 
 void Prober::end(Instant now, bool reached, int stretch) {
-  if (phase_ != Phase::resting) last_ = now - began_;
-  if (phase_ != Phase::resting && reached) took_[measured_++ % took_.size()] = last_;
+  if (phase_ != Phase::resting) last_period_time_ = now - began_;
+  if (phase_ != Phase::resting && reached)
+    period_times_[periods_measured_++ % period_times_.size()] = last_period_time_;
   if (now >= next_delay_update_) {
-    delay_ = std::max<Duration>(2 * median(took_.size()), least_period_);
+    delay_ = std::max<Duration>(2 * median(period_times_.size()), min_period_);
     next_delay_update_ = now + delay_update_interval;
   }
   phase_ = Phase::resting;
-  next_period_ = now + std::max<Duration>(delay_, least_period_ * stretch);
+  next_period_ = now + std::max<Duration>(delay_, min_period_ * stretch);
 }
 
-void Prober::end_unheard(Instant now) {
+void Prober::end_while_cut_off(Instant now) {
   phase_ = Phase::resting;
-  next_period_ = now + least_period_;
+  next_period_ = now + min_period_;
 }
 
 Duration Prober::usual_time() const {
-  constexpr std::size_t enough = 3;
-  return measured_ < enough ? least_period_ : median(std::min(measured_, took_.size()));
+  constexpr std::size_t min_samples = 3;
+  return periods_measured_ < min_samples ? min_period_
+                                         : median(std::min(periods_measured_, period_times_.size()));
 }
 
 Duration Prober::median(std::size_t periods) const {
   assert(periods > 0);
-  auto sorted = took_;
+  auto sorted = period_times_;
   const auto end = sorted.begin() + static_cast<std::ptrdiff_t>(periods);
   // Not std::sort: GCC 14 warns about its code for more than 16 elements.
   std::partial_sort(sorted.begin(), sorted.begin() + static_cast<std::ptrdiff_t>(periods / 2 + 1), end);

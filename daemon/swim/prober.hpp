@@ -81,11 +81,12 @@ class Prober {
     std::int64_t incarnation = 0;  // the verdict applies only to this incarnation of the target
   };
 
-  explicit Prober(Millis least_period);
+  explicit Prober(Millis min_period);
 
   void start(Instant first_period);
   void stop() { started_ = false; }  // a probe in progress still completes
   [[nodiscard]] bool started() const { return started_; }
+  // Whether no probe is in progress.
   [[nodiscard]] bool resting() const { return phase_ == Phase::resting; }
   // When the next period starts or overdue() becomes true. Returns `never` if the current probe has to end
   // first.
@@ -94,18 +95,21 @@ class Prober {
   // Starts a probe. Call it only while resting(). Returns the probe's number, which is used to recognize late
   // responses.
   std::uint64_t begin(Instant now, Target target, Instant answer_due);
+  // These two say whether the probe with this number is waiting for its ping, or for its helpers.
   [[nodiscard]] bool pinging(std::uint64_t probe) const {
-    return phase_ == Phase::pinging && probe == number_;
+    return phase_ == Phase::pinging && probe == probe_number_;
   }
-  [[nodiscard]] bool asking(std::uint64_t probe) const { return phase_ == Phase::asking && probe == number_; }
+  [[nodiscard]] bool asking(std::uint64_t probe) const {
+    return phase_ == Phase::asking && probe == probe_number_;
+  }
   // Records that the ping failed and that `helpers` ping-reqs were sent.
-  void ask(Instant now, std::size_t helpers, Instant answers_due);
+  void on_helpers_asked(Instant now, std::size_t helpers, Instant answers_due);
   [[nodiscard]] Instant answer_due() const { return phase_ == Phase::resting ? never : answer_due_; }
   // Records a helper's report, and returns the verdict as soon as it is certain. If no helper reports on the
   // target, the probe is inconclusive, because the network may have lost their responses.
-  std::optional<Outcome> on_helper(Instant now, const std::string& helper, HelperReport says);
+  std::optional<Outcome> on_helper(Instant now, const std::string& helper, HelperReport report);
   // Whether to stop waiting for the remaining helpers, which may be down too. Once one helper reports the
-  // target unreachable, the others get as much time again as that helper took, and at least least_period_.
+  // target unreachable, the others get as much time again as that helper took, and at least min_period_.
   [[nodiscard]] bool overdue(Instant now) const {
     return phase_ == Phase::asking && now >= helpers_deadline_;
   }
@@ -117,38 +121,43 @@ class Prober {
   // Ends the period. The next one starts after delay(), but no sooner than `stretch` minimum periods.
   // `reached`: the target is alive. Only then does the period's duration count as a latency sample.
   void end(Instant now, bool reached, int stretch = 1);
-  // Call instead of end() while this node is cut off. The next period starts after only least_period_.
-  void end_unheard(Instant now);
-  [[nodiscard]] std::span<const Duration> times() const { return took_; }  // durations of recent periods
-  // Median duration of the recent periods in took_; the minimum period until three have been recorded.
+  // Call instead of end() while this node is cut off. The next period starts after only min_period_.
+  void end_while_cut_off(Instant now);
+  [[nodiscard]] std::span<const Duration> times() const {
+    return period_times_;
+  }  // durations of recent periods
+  // Median duration of the recent periods in period_times_; the minimum period until three have been
+  // recorded.
   [[nodiscard]] Duration usual_time() const;
-  [[nodiscard]] Duration last_time() const { return last_; }
+  [[nodiscard]] Duration last_time() const { return last_period_time_; }
   [[nodiscard]] Duration delay() const { return delay_; }
 
  private:
   enum class Phase : std::uint8_t { resting, pinging, asking };
   static constexpr std::chrono::seconds delay_update_interval{1};
-  [[nodiscard]] Duration median(std::size_t periods) const;  // over took_[0, periods)
+  [[nodiscard]] Duration median(std::size_t periods) const;  // over period_times_[0, periods)
 
-  Millis least_period_;
+  Millis min_period_;
   bool started_ = false;
   Phase phase_ = Phase::resting;
   Instant next_period_ = never;
 
-  std::uint64_t number_ = 0;
+  std::uint64_t probe_number_ = 0;
   Target target_;
   std::size_t helpers_left_ = 0;
   int silent_helpers_ = 0;
   std::vector<std::string> witnesses_;
   Instant answer_due_ = never;
-  Instant asked_{}, helpers_deadline_ = never;  // when the ping-reqs were sent; when waiting for them ends
+  Instant helpers_asked_at_{},
+      helpers_deadline_ = never;  // when the ping-reqs were sent; when waiting for them ends
 
   // Durations of the most recent periods in which the target was reached. The delay between periods is twice
   // their median, recomputed once a second (spec E.1), so that a slow network is probed less often.
-  std::array<Duration, 10> took_;
-  std::size_t measured_ = 0;  // periods recorded so far; each replaces the oldest item of took_
+  std::array<Duration, 10> period_times_;
+  std::size_t periods_measured_ =
+      0;  // periods recorded so far; each replaces the oldest item of period_times_
   Instant began_{};
-  Duration last_{};
+  Duration last_period_time_{};
   Instant next_delay_update_{};
   Duration delay_;
 };

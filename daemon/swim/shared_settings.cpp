@@ -15,7 +15,8 @@ namespace {
 
 // Returns the oldest voter with the most frequent value; null if there is no voter.
 template <class Value>
-const MemberRow* elect(const std::vector<const MemberRow*>& voters, Value value_of(const ringpop::Labels&)) {
+const MemberRow* majority_voter(const std::vector<const MemberRow*>& voters,
+                                Value value_of(const ringpop::Labels&)) {
   std::map<Value, int> votes;
   for (const MemberRow* row : voters) ++votes[value_of(row->labels)];
   const auto winner = std::ranges::max_element(voters, {}, [&](const MemberRow* row) {
@@ -39,13 +40,13 @@ RingSettings ring_settings(std::span<const MemberRow> members, std::string_view 
   std::vector<const MemberRow*> voters;
   for (const MemberRow& row : members)
     if (in_ring(row) && row.address != newcomer) voters.push_back(&row);
-  const MemberRow* const points = elect(voters, points_of);
+  const MemberRow* const points = majority_voter(voters, points_of);
   // Only members with the winning ring.points vote on the store. Two independent votes could choose a
   // combination that no member has.
   std::erase_if(voters, [points](const MemberRow* row) {
     return points_of(row->labels) != points_of(points->labels) || store_of(row->labels).empty();
   });
-  return {points, elect(voters, store_of)};
+  return {points, majority_voter(voters, store_of)};
 }
 
 }  // namespace ringside::swim

@@ -38,7 +38,7 @@ Duration Transitions::suspect_time(const Suspicion& suspicion) const {
                         suspicion.confirmations(), suspicion.wanted());
 }
 
-std::optional<Duration> Transitions::time_in(Status status, const Suspicion& suspicion) const {
+std::optional<Duration> Transitions::timeout_for_status(Status status, const Suspicion& suspicion) const {
   switch (status) {
     case Status::alive:
     case Status::leave: return std::nullopt;
@@ -52,61 +52,62 @@ std::optional<Duration> Transitions::time_in(Status status, const Suspicion& sus
 void Transitions::on_status(Instant now, std::string_view address, Status status, std::int64_t incarnation,
                             Accusation accusation) {
   const auto at = timers_.find(address);
-  const bool runs = at != timers_.end() && at->second.from == status && at->second.incarnation == incarnation;
-  if (runs) return;
+  const bool is_already_running =
+      at != timers_.end() && at->second.from == status && at->second.incarnation == incarnation;
+  if (is_already_running) return;
   cancel(address);
   Suspicion suspicion(accusation.accuser, settings_.lifeguard.confirmations, accusation.others);
-  const auto time = time_in(status, suspicion);
+  const auto time = timeout_for_status(status, suspicion);
   if (!time) return;
   const Instant deadline = now + *time;
   timers_.emplace(std::string(address), Timer{deadline, status, incarnation, now, std::move(suspicion)});
-  order_.emplace(deadline, std::string(address));
+  by_deadline_.emplace(deadline, std::string(address));
 }
 
 Transitions::Timers::iterator Transitions::find_suspect(std::string_view address, std::int64_t incarnation) {
   const auto at = timers_.find(address);
-  const bool is_one =
+  const bool is_match =
       at != timers_.end() && at->second.from == Status::suspect && at->second.incarnation == incarnation;
-  return is_one ? at : timers_.end();
+  return is_match ? at : timers_.end();
 }
 
 bool Transitions::confirm(std::string_view address, std::int64_t incarnation, std::string_view accuser) {
   const auto at = find_suspect(address, incarnation);
   if (at == timers_.end() || !at->second.suspicion.confirm(accuser)) return false;
-  move(at, std::min(at->second.deadline, at->second.began + suspect_time(at->second.suspicion)));
+  reschedule(at, std::min(at->second.deadline, at->second.began + suspect_time(at->second.suspicion)));
   return true;
 }
 
 void Transitions::confirm_all(std::string_view address, std::int64_t incarnation) {
   const auto at = find_suspect(address, incarnation);
   if (at != timers_.end())
-    move(at, std::min(at->second.deadline, at->second.began + settings_.suspect_timeout));
+    reschedule(at, std::min(at->second.deadline, at->second.began + settings_.suspect_timeout));
 }
 
-void Transitions::paused(Instant now, Duration late, Duration grace) {
+void Transitions::extend_after_pause(Instant now, Duration late, Duration grace) {
   for (auto at = timers_.begin(); at != timers_.end(); ++at) {
     if (at->second.from != Status::suspect) continue;
     at->second.began += late;
-    move(at, std::max(at->second.deadline + late, now + grace));
+    reschedule(at, std::max(at->second.deadline + late, now + grace));
   }
 }
 
-void Transitions::move(Timers::iterator at, Instant deadline) {
-  order_.erase({at->second.deadline, at->first});
+void Transitions::reschedule(Timers::iterator at, Instant deadline) {
+  by_deadline_.erase({at->second.deadline, at->first});
   at->second.deadline = deadline;
-  order_.emplace(deadline, at->first);
+  by_deadline_.emplace(deadline, at->first);
 }
 
 void Transitions::cancel(std::string_view address) {
   const auto at = timers_.find(address);
   if (at == timers_.end()) return;
-  order_.erase({at->second.deadline, at->first});
+  by_deadline_.erase({at->second.deadline, at->first});
   timers_.erase(at);
 }
 
 std::optional<Transitions::Due> Transitions::pop_due(Instant now) {
   if (next_deadline() > now) return std::nullopt;
-  const auto at = timers_.find(order_.begin()->second);
+  const auto at = timers_.find(by_deadline_.begin()->second);
   Due due{at->first, at->second.from, at->second.incarnation};
   cancel(due.address);
   return due;

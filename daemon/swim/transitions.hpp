@@ -42,6 +42,7 @@ class Suspicion {
 
 class Transitions {
  public:
+  // An expired timer: the member has had the status `from` for long enough.
   struct Due {
     std::string address;
     ringpop::Status from;
@@ -64,10 +65,12 @@ class Transitions {
   void confirm_all(std::string_view address, std::int64_t incarnation);
   // Called after this process was paused for `late`. Extends each suspect's timer by `late`, and to at least
   // `grace` from now, since the suspect's refutation may still be unread.
-  void paused(Instant now, Duration late, Duration grace);
+  void extend_after_pause(Instant now, Duration late, Duration grace);
   // Removes and returns a timer that is due, if any; the caller applies the transition.
   std::optional<Due> pop_due(Instant now);
-  [[nodiscard]] Instant next_deadline() const { return order_.empty() ? never : order_.begin()->first; }
+  [[nodiscard]] Instant next_deadline() const {
+    return by_deadline_.empty() ? never : by_deadline_.begin()->first;
+  }
   [[nodiscard]] std::size_t size() const { return timers_.size(); }
 
  private:
@@ -80,13 +83,14 @@ class Transitions {
   };
   using Timers = std::map<std::string, Timer, std::less<>>;
   [[nodiscard]] Duration suspect_time(const Suspicion& suspicion) const;
-  [[nodiscard]] std::optional<Duration> time_in(ringpop::Status status, const Suspicion& suspicion) const;
+  [[nodiscard]] std::optional<Duration> timeout_for_status(ringpop::Status status,
+                                                           const Suspicion& suspicion) const;
   [[nodiscard]] Timers::iterator find_suspect(std::string_view address, std::int64_t incarnation);
-  void move(Timers::iterator at, Instant deadline);
+  void reschedule(Timers::iterator at, Instant deadline);
 
   Settings settings_;
   Timers timers_;
-  std::set<std::pair<Instant, std::string>> order_;
+  std::set<std::pair<Instant, std::string>> by_deadline_;
 };
 
 }  // namespace ringside::swim

@@ -37,7 +37,7 @@ struct Load {
 };
 
 // The results of the requests so far.
-struct Tally {
+struct BenchResults {
   std::uint64_t requests = 0;
   std::uint64_t failed = 0;                        // no response, a 5xx, or a response from ringside itself
   std::map<std::string, std::uint64_t> results{};  // request counts by result: "200", "503 no_owner", ...
@@ -57,49 +57,49 @@ struct Tally {
 // What the threads share.
 struct SharedState {
   const Load& load;
-  const Instant end = Clock::now() + load.time;      // deadline for sending requests
-  const Instant last = end + limits::bench_timeout;  // deadline for receiving responses
-  std::counting_semaphore<dials_at_once> dials{dials_at_once};
+  const Instant end = Clock::now() + load.time;                   // deadline for sending requests
+  const Instant response_deadline = end + limits::bench_timeout;  // deadline for receiving responses
+  std::counting_semaphore<dials_at_once> connect_permits{dials_at_once};
   std::mutex mutex{};  // guards what follows
   Rng rng{key_seed};
-  Tally tally{};
+  BenchResults totals{};
 };
 
 // Sends requests over a new connection until it closes or the time is up. Returns a label for the failure, or
 // null if there was none.
-const char* use_connection(SharedState& shared) {
-  shared.dials.acquire();
+const char* send_on_new_connection(SharedState& shared) {
+  shared.connect_permits.acquire();
   auto connection = attempt([&] { return Connection(shared.load.at, limits::peer_connect_time); });
-  shared.dials.release();
+  shared.connect_permits.release();
   if (!connection) return "not reached";
   HttpRequest request = shared.load.request;
   const Sink sink{.body = [](std::string_view) {},
-                  .over = [&] { return Clock::now() >= shared.last; },
-                  .end = shared.last};
+                  .over = [&] { return Clock::now() >= shared.response_deadline; },
+                  .end = shared.response_deadline};
   std::unique_lock lock(shared.mutex);
   do {
     request.target =
         "/v1/route/key:" + std::to_string(shared.rng.below(shared.load.keys)) + shared.load.request.target;
     lock.unlock();
     const Instant began = Clock::now();
-    connection->set_timeout(std::chrono::ceil<Millis>(shared.last - began));
+    connection->set_timeout(std::chrono::ceil<Millis>(shared.response_deadline - began));
     const auto response = attempt([&] { return connection->ask(request, sink); });
     const Instant now = Clock::now();
-    if (!response || now >= shared.last) return "no answer";
+    if (!response || now >= shared.response_deadline) return "no answer";
     lock.lock();
-    shared.tally.add(*response, now - began);
+    shared.totals.add(*response, now - began);
   } while (connection->is_open() && Clock::now() < shared.end);
   return nullptr;
 }
 
 void send_requests(SharedState& shared) {
   while (Clock::now() < shared.end) {
-    const char* const failure = use_connection(shared);
+    const char* const failure = send_on_new_connection(shared);
     if (failure == nullptr) continue;
     std::unique_lock lock(shared.mutex);
-    ++shared.tally.requests;
-    ++shared.tally.failed;
-    ++shared.tally.results[failure];
+    ++shared.totals.requests;
+    ++shared.totals.failed;
+    ++shared.totals.results[failure];
     lock.unlock();
     std::this_thread::sleep_for(limits::bench_redial_pause);
   }
@@ -110,7 +110,7 @@ std::uint64_t per_second(std::uint64_t requests, Duration time) {
   return requests * 1000 / static_cast<std::uint64_t>(millis);
 }
 
-Tally run_load(const Context& cli, const Load& load) {
+BenchResults run_load(const Context& cli, const Load& load) {
   SharedState shared{load};
   std::vector<std::jthread> threads;
   for (int i = 0; i < load.connections; ++i) threads.emplace_back([&shared] { send_requests(shared); });
@@ -120,29 +120,29 @@ Tally run_load(const Context& cli, const Load& load) {
   for (Duration passed = period; passed < load.time; passed += period) {
     std::this_thread::sleep_for(shared.end - load.time + passed - Clock::now());
     const std::lock_guard lock(shared.mutex);
-    progress.show(std::to_string(shared.tally.requests) + " requests, " +
-                      std::to_string(per_second(shared.tally.requests, passed)) + " per second, " +
-                      std::to_string(shared.tally.failed) + " failed",
+    progress.show(std::to_string(shared.totals.requests) + " requests, " +
+                      std::to_string(per_second(shared.totals.requests, passed)) + " per second, " +
+                      std::to_string(shared.totals.failed) + " failed",
                   print_duration(std::chrono::round<std::chrono::seconds>(load.time - passed)) + " left");
   }
   threads.clear();
   progress.done("");
-  return std::move(shared.tally);
+  return std::move(shared.totals);
 }
 
-Json report(const Tally& tally, Millis time) {
-  const auto& times = tally.latencies;
-  return {{"requests", tally.requests},
-          {"failed", tally.failed},
+Json results_json(const BenchResults& totals, Millis time) {
+  const auto& times = totals.latencies;
+  return {{"requests", totals.requests},
+          {"failed", totals.failed},
           {"duration", print_duration(time)},
-          {"per_second", per_second(tally.requests, time)},
+          {"per_second", per_second(totals.requests, time)},
           {"latency",
            {{"p50", print_measured(times.at(500))},
             {"p90", print_measured(times.at(900))},
             {"p99", print_measured(times.at(990))},
             {"max", print_measured(times.longest())}}},
-          {"results", tally.results},
-          {"owners", tally.owners}};
+          {"results", totals.results},
+          {"owners", totals.owners}};
 }
 
 std::string counts_table(const char* title, const std::map<std::string, std::uint64_t>& counts) {
@@ -155,13 +155,13 @@ std::string counts_table(const char* title, const std::map<std::string, std::uin
   return "\n" + table(rows);
 }
 
-std::string render_bench(const Json& done, const Tally& tally) {
+std::string render_bench(const Json& done, const BenchResults& totals) {
   const auto time = [](const auto& each) { return each.key() + " " + std::string(each.value()); };
   return table({{"requests", done.at("requests").dump() + " in " + text_at(done, "duration") + ", " +
                                  done.at("per_second").dump() + " per second"},
                 {"latency", joined(done.at("latency").items(), ", ", time)}}) +
-         counts_table("RESULT", tally.results) +
-         (tally.owners.empty() ? "" : counts_table("OWNER", tally.owners));
+         counts_table("RESULT", totals.results) +
+         (totals.owners.empty() ? "" : counts_table("OWNER", totals.owners));
 }
 
 Load read_load(const Context& cli) {
@@ -192,10 +192,10 @@ void bench(const Context& cli) {
   // responses.
   if (fetch(load.at, {"/v1/outboundz"}).status != 204)
     throw Stop(failed, "the node does not forward requests yet; use `ringside wait --for outbound` first");
-  const Tally tally = run_load(cli, load);
-  const Json done = report(tally, load.time);
-  print(cli, done.dump(), "", [&] { return render_bench(done, tally); });
-  if (tally.failed > 0 || tally.requests == 0) throw Stop(failed);
+  const BenchResults totals = run_load(cli, load);
+  const Json done = results_json(totals, load.time);
+  print(cli, done.dump(), "", [&] { return render_bench(done, totals); });
+  if (totals.failed > 0 || totals.requests == 0) throw Stop(failed);
 }
 
 }  // namespace ringside::tools

@@ -15,6 +15,7 @@ using namespace cli;
 
 namespace {
 
+// What the shell can complete for one command.
 struct Completions {
   std::string command, summary;
   std::vector<std::string> words;  // the choices for the command's first argument; empty: any
@@ -22,7 +23,7 @@ struct Completions {
 };
 
 // Returns the alternatives in a usage text such as "show|default"; none for "KEY" or "-c FILE".
-std::vector<std::string> choices(std::string_view form) {
+std::vector<std::string> choices_in_usage(std::string_view form) {
   std::string_view first = form.substr(0, form.find(' '));
   if (first.starts_with('[') && first.ends_with(']')) first = first.substr(1, first.size() - 2);
   const bool lower = std::ranges::all_of(first, [](unsigned char c) {
@@ -40,16 +41,16 @@ std::string first_sentence(std::string_view text) {
 // Returns the values that a flag accepts; empty: any value is valid.
 std::vector<std::string> values_of(const Flag& flag) {
   if (flag.name == "--output") return {output_formats.begin(), output_formats.end()};
-  return choices(flag.value);
+  return choices_in_usage(flag.value);
 }
 
-std::vector<Completions> gather(const cli::Context& cli) {
+std::vector<Completions> collect_completions(const cli::Context& cli) {
   std::vector<Completions> all;
   Completions help{"help", "describe a command", {}, {}};
   for (const Command& command : cli::commands(*cli.handlers)) {
     help.words.emplace_back(command.name());
     Completions one{
-        std::string(command.name()), std::string(command.summary()), choices(command.words()), {}};
+        std::string(command.name()), std::string(command.summary()), choices_in_usage(command.words()), {}};
     for (const Flag& flag : command.flags())
       if (command.run != nullptr || flag.name == "--help") one.flags.push_back(flag);
     if (command.settings) std::ranges::copy(config::setting_flags(), std::back_inserter(one.flags));
@@ -64,13 +65,14 @@ std::string in_quotes(const std::string& text) {
   return "'" + boost::replace_all_copy(text, "'", "'\\''") + "'";
 }
 
-std::vector<std::string> spellings(const Flag& flag) {
+std::vector<std::string> flag_spellings(const Flag& flag) {
   if (flag.letter == 0) return {flag.name};
   return {flag.name, std::string{'-', flag.letter}};
 }
 
 // Returns `script` with each @NAME@ placeholder replaced by its value.
-std::string filled(std::string script, const std::vector<std::pair<std::string, std::string>>& values) {
+std::string fill_placeholders(std::string script,
+                              const std::vector<std::pair<std::string, std::string>>& values) {
   for (const auto& [name, value] : values) boost::replace_all(script, "@" + name + "@", value);
   return script;
 }
@@ -108,13 +110,13 @@ _ringside() {
 complete -F _ringside ringside
 )";
 
-std::string bash(const std::vector<Completions>& all) {
-  std::string taking, values, flags, words;
+std::string bash_completion(const std::vector<Completions>& all) {
+  std::string value_flag_cases, values, flags, words;
   for (const auto& one : all) {
     std::vector<std::string> with_value;
     for (const auto& flag : one.flags) {
       if (flag.value.empty()) continue;
-      for (const std::string& name : spellings(flag)) {
+      for (const std::string& name : flag_spellings(flag)) {
         with_value.push_back("'" + name + "'");
         if (!values_of(flag).empty())
           values += "    '" + one.command + " " + name +
@@ -123,20 +125,20 @@ std::string bash(const std::vector<Completions>& all) {
     }
     flags += "    " + one.command + ") flags=" + in_quotes(joined(one.flags, " ", &Flag::name)) + " ;;\n";
     if (!with_value.empty())
-      taking += "    " + one.command + ") [[ $before == @(" + joined(with_value, "|") + ") ]] ;;\n";
+      value_flag_cases += "    " + one.command + ") [[ $before == @(" + joined(with_value, "|") + ") ]] ;;\n";
     if (!one.words.empty())
       words += "      " + one.command + ") candidates=" + in_quotes(joined(one.words, " ")) + " ;;\n";
   }
-  return filled(bash_script,
-                {{"TAKING", taking},
-                 {"NAMES", in_quotes(joined(all, " ", &Completions::command) + " --help --version")},
-                 {"VALUES", values},
-                 {"FLAGS", flags},
-                 {"WORDS", words}});
+  return fill_placeholders(
+      bash_script, {{"TAKING", value_flag_cases},
+                    {"NAMES", in_quotes(joined(all, " ", &Completions::command) + " --help --version")},
+                    {"VALUES", values},
+                    {"FLAGS", flags},
+                    {"WORDS", words}});
 }
 
 // Escapes the characters that are special to zsh's _arguments, in a flag's [help] text and after it.
-std::string for_arguments(std::string_view text) {
+std::string escape_for_zsh(std::string_view text) {
   std::string out;
   for (const char c : text) out += std::string(c == '[' || c == ']' || c == ':' || c == '\\' ? "\\" : "") + c;
   return out;
@@ -161,38 +163,39 @@ if [[ $funcstack[1] == _ringside ]]; then _ringside; else compdef _ringside ring
 
 // One flag in the syntax of _arguments: '*--name[help]:what:values'. The * allows repetition.
 std::string zsh_flag(const std::string& name, const Flag& flag) {
-  std::string spec = "*" + name + "[" + for_arguments(first_sentence(flag.help)) + "]";
+  std::string spec = "*" + name + "[" + escape_for_zsh(first_sentence(flag.help)) + "]";
   if (flag.value.empty()) return in_quotes(spec);
   const std::string values = values_of(flag).empty() ? "_files" : "(" + joined(values_of(flag), " ") + ")";
-  return in_quotes(spec + ":" + for_arguments(flag.value) + ":" + values);
+  return in_quotes(spec + ":" + escape_for_zsh(flag.value) + ":" + values);
 }
 
-std::string zsh(const std::vector<Completions>& all) {
+std::string zsh_completion(const std::vector<Completions>& all) {
   std::string names, cases;
   for (const auto& one : all) {
-    names += "    " + in_quotes(one.command + ":" + for_arguments(one.summary)) + "\n";
+    names += "    " + in_quotes(one.command + ":" + escape_for_zsh(one.summary)) + "\n";
     std::vector<std::string> specs;
     for (const auto& flag : one.flags)
-      for (const std::string& name : spellings(flag)) specs.push_back(zsh_flag(name, flag));
+      for (const std::string& name : flag_spellings(flag)) specs.push_back(zsh_flag(name, flag));
     if (!one.words.empty()) specs.push_back(in_quotes("1:what:(" + joined(one.words, " ") + ")"));
     specs.emplace_back("'*: :_files'");
     cases += "    " + one.command + ")\n      _arguments -s \\\n        " + joined(specs, " \\\n        ") +
              " ;;\n";
   }
-  return filled(zsh_script, {{"NAMES", names}, {"CASES", cases}});
+  return fill_placeholders(zsh_script, {{"NAMES", names}, {"CASES", cases}});
 }
 
-std::string fish(const std::vector<Completions>& all) {
+std::string fish_completion(const std::vector<Completions>& all) {
   std::string out =
       "# fish completion for ringside; made by `ringside completion fish`.\n"
       "complete -c ringside -f\n";
   for (const auto& one : all) {
     out += "complete -c ringside -n __fish_use_subcommand -a " + one.command + " -d " +
            in_quotes(one.summary) + "\n";
-    const std::string here = "complete -c ringside -n '__fish_seen_subcommand_from " + one.command + "'";
-    if (!one.words.empty()) out += here + " -a " + in_quotes(joined(one.words, " ")) + "\n";
+    const std::string line_prefix =
+        "complete -c ringside -n '__fish_seen_subcommand_from " + one.command + "'";
+    if (!one.words.empty()) out += line_prefix + " -a " + in_quotes(joined(one.words, " ")) + "\n";
     for (const auto& flag : one.flags) {
-      out += here + " -l " + flag.name.substr(2);
+      out += line_prefix + " -l " + flag.name.substr(2);
       if (flag.letter != 0) out += std::string(" -s ") + flag.letter;
       if (!values_of(flag).empty())
         out += " -x -a " + in_quotes(joined(values_of(flag), " "));
@@ -210,8 +213,10 @@ void completion(const Context& cli) {
   const std::string& shell = cli.words[0];
   if (shell != "bash" && shell != "zsh" && shell != "fish")
     throw Stop(usage, "no completion for '" + shell + "'; use bash, zsh or fish");
-  const auto all = gather(cli);
-  cli.out << (shell == "bash" ? bash(all) : shell == "zsh" ? zsh(all) : fish(all));
+  const auto all = collect_completions(cli);
+  cli.out << (shell == "bash"  ? bash_completion(all)
+              : shell == "zsh" ? zsh_completion(all)
+                               : fish_completion(all));
 }
 
 }  // namespace ringside::tools

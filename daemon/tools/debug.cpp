@@ -47,10 +47,10 @@ void debug(const Context& cli) {
   for (const Page& page : pages) {
     const auto response = attempt([&] { return fetch(api, {page.second}); });
     if (!response && files.empty()) throw response.error();
-    const bool good = response && response->status == 200;
-    if (good && files.empty()) self = Json::parse(response->body, nullptr, false);
-    const std::string text = good ? response->body : failure_of(response).what() + std::string("\n");
-    files.push_back({page.first + std::string(good ? "" : ".failed"), text});
+    const bool succeeded = response && response->status == 200;
+    if (succeeded && files.empty()) self = Json::parse(response->body, nullptr, false);
+    const std::string text = succeeded ? response->body : failure_of(response).what() + std::string("\n");
+    files.push_back({page.first + std::string(succeeded ? "" : ".failed"), text});
   }
   const std::string time = now_text();
   const Json versions{

@@ -132,7 +132,7 @@ class LoadGenerator {
 
   LoadGenerator() {
     for (std::uint64_t i = 0; i < load_threads; ++i)
-      threads_.emplace_back([this, i](const std::stop_token& stop) { work(stop, i * 131); });
+      threads_.emplace_back([this, i](const std::stop_token& stop) { send_requests(stop, i * 131); });
   }
 
   void set_nodes(const Nodes& nodes) {  // empty: pauses the load
@@ -148,7 +148,7 @@ class LoadGenerator {
   }
 
  private:
-  void work(const std::stop_token& stop, std::uint64_t key) {
+  void send_requests(const std::stop_token& stop, std::uint64_t key) {
     std::unique_lock lock(mutex_);
     while (changed_.wait(lock, stop, [this] { return !nodes_.empty(); }) && !stop.stop_requested()) {
       const Address at = nodes_[++key % nodes_.size()];
@@ -173,22 +173,22 @@ class KeyInput {
  public:
   KeyInput() {
     if (::isatty(STDIN_FILENO) != 1 || ::isatty(STDOUT_FILENO) != 1) return;
-    if (::tcgetattr(STDIN_FILENO, &before_) != 0) return;
-    termios raw = before_;
+    if (::tcgetattr(STDIN_FILENO, &saved_mode_) != 0) return;
+    termios raw = saved_mode_;
     raw.c_lflag &= static_cast<tcflag_t>(~(ICANON | ECHO | ISIG | IEXTEN));
     raw.c_cc[VMIN] = 1;
     raw.c_cc[VTIME] = 0;
     active_ = ::tcsetattr(STDIN_FILENO, TCSANOW, &raw) == 0;
   }
   ~KeyInput() {
-    if (active_) ::tcsetattr(STDIN_FILENO, TCSANOW, &before_);
+    if (active_) ::tcsetattr(STDIN_FILENO, TCSANOW, &saved_mode_);
   }
   KeyInput(const KeyInput&) = delete;
   KeyInput& operator=(const KeyInput&) = delete;
   [[nodiscard]] bool active() const { return active_; }
 
  private:
-  termios before_{};
+  termios saved_mode_{};
   bool active_ = false;
 };
 
@@ -224,54 +224,55 @@ struct Host {
   pid_t& pid(Child child) { return pids[static_cast<std::size_t>(child)]; }
 };
 
-class Dev {
+// Connects DevCluster to the real processes, keyboard and screen, until the user quits.
+class DevSession {
  public:
-  Dev(const Context& cli, const config::Loaded& loaded, int nodes)
+  DevSession(const Context& cli, const config::Loaded& loaded, int nodes)
       : cli_(cli),
         has_dev_flag_(loaded.config.dev),
         cluster_(nodes, loaded.config.drain.timeout),
-        signals_(run::take_signals(handled_signals)) {}
+        signals_(run::open_signal_fd(handled_signals)) {}
 
   int run() {
-    say("the logs of all nodes are in " + folder_.path() + " until you quit");
+    show_message("the logs of all nodes are in " + folder_.path() + " until you quit");
     DevOutbox out;
     cluster_.start(out);
     perform_all(out);
-    while (!code_) turn();
-    if (keys_.active()) cli_.out << "\n" << std::flush;
-    return *code_;
+    while (!exit_code_) run_loop_iteration();
+    if (key_input_.active()) cli_.out << "\n" << std::flush;
+    return *exit_code_;
   }
 
  private:
-  void turn() {
+  void run_loop_iteration() {
     std::array<pollfd, 2> sources{
         {{signals_.get(), POLLIN, 0}, {input_open_ ? STDIN_FILENO : -1, POLLIN, 0}}};
     const Instant next =
-        sampling_.valid() || partitioning_.valid() ? Clock::now() + result_period : next_sample_;
+        pending_sample_.valid() || pending_partition_.valid() ? Clock::now() + result_period : next_sample_;
     run::poll_until(sources, std::min(cluster_.next_deadline(), next));
     if (sources[0].revents != 0)
-      run::read_signals(signals_, std::bind_front(&Dev::on_end, this),
-                        [this](int) { input({Operation::quit}); });
+      run::read_signals(signals_, std::bind_front(&DevSession::on_process_exit, this),
+                        [this](int) { apply_input({Operation::quit}); });
     if (sources[1].revents != 0) read_input();
-    if (has_result(sampling_)) on_sample(sampling_.get());
-    if (const auto fault = has_result(partitioning_) ? partitioning_.get() : ""; !fault.empty())
-      say("could not disconnect or reconnect every node: " + fault);
-    if (!partitioning_.valid() && std::exchange(partition_changed_, false)) start_partition();
+    if (has_result(pending_sample_)) on_sample(pending_sample_.get());
+    if (const auto fault = has_result(pending_partition_) ? pending_partition_.get() : ""; !fault.empty())
+      show_message("could not disconnect or reconnect every node: " + fault);
+    if (!pending_partition_.valid() && std::exchange(partition_changed_, false)) start_partition();
     if (Clock::now() >= next_sample_) start_sample();
-    if (cluster_.next_deadline() <= Clock::now()) step(&DevCluster::on_deadline);
-    if (keys_.active()) draw();
+    if (cluster_.next_deadline() <= Clock::now()) step_cluster(&DevCluster::on_deadline);
+    if (key_input_.active()) draw();
   }
 
   // --- inputs
 
-  void on_end(pid_t pid, run::End end) {
-    for (auto& [node, one] : hosts_)
+  void on_process_exit(pid_t pid, run::End end) {
+    for (auto& [node, host] : hosts_)
       for (const Child child : run::children) {
-        if (one.pid(child) != pid) continue;
-        if (run::group_lives(pid)) run::signal_group(pid, SIGKILL);  // kills leftover child processes
-        one.pid(child) = 0;
-        if (child == Child::daemon) one.ready = one.partitioned = false;
-        return step(&DevCluster::on_ended, node, child, end);
+        if (host.pid(child) != pid) continue;
+        if (run::is_group_alive(pid)) run::signal_group(pid, SIGKILL);  // kills leftover child processes
+        host.pid(child) = 0;
+        if (child == Child::daemon) host.ready = host.partitioned = false;
+        return step_cluster(&DevCluster::on_ended, node, child, end);
       }
   }
 
@@ -280,22 +281,22 @@ class Dev {
     const ssize_t size = ::read(STDIN_FILENO, bytes.data(), bytes.size());
     if (size <= 0) {
       input_open_ = false;
-      return input({Operation::quit});
+      return apply_input({Operation::quit});
     }
     const std::string_view typed(bytes.data(), static_cast<std::size_t>(size));
-    if (keys_.active()) return take_keys(typed);
-    take_lines(typed_, typed, std::bind_front(&Dev::take_command, this));
-    if (typed_.size() > limits::dev_line_bytes) typed_.clear();
+    if (key_input_.active()) return handle_keystrokes(typed);
+    take_lines(partial_line_, typed, std::bind_front(&DevSession::handle_command_line, this));
+    if (partial_line_.size() > limits::dev_line_bytes) partial_line_.clear();
   }
 
-  void take_command(std::string_view line) {
+  void handle_command_line(std::string_view line) {
     if (line.empty()) return;
     const auto wanted = parse_dev_input(line);
-    wanted ? input(*wanted) : say(wanted.error());
+    wanted ? apply_input(*wanted) : show_message(wanted.error());
   }
 
   // Handles keystrokes. An arrow key arrives as three bytes: escape, '[' and a letter.
-  void take_keys(std::string_view typed) {
+  void handle_keystrokes(std::string_view typed) {
     for (std::size_t i = 0; i < typed.size(); ++i) {
       const char key = typed[i];
       if (key == escape_key && typed.compare(i + 1, 1, "[") == 0) {
@@ -305,22 +306,22 @@ class Dev {
       } else if (key >= '0' && key <= '9') {
         cluster_.select(key == '0' ? 10 : key - '0');
       } else if (key == interrupt_key) {
-        input({Operation::quit});
+        apply_input({Operation::quit});
       } else if (const auto operation = operation_of_key(key)) {
-        input({*operation});
+        apply_input({*operation});
       }
     }
   }
 
-  void input(const DevInput& wanted) {
-    step(&DevCluster::on_input, wanted);
+  void apply_input(const DevInput& wanted) {
+    step_cluster(&DevCluster::on_input, wanted);
     next_sample_ = Clock::now();
   }
 
   // --- outputs of the cluster
 
   // Passes one input to the cluster, and performs the actions that it returns.
-  void step(auto on_input, auto... values) {
+  void step_cluster(auto on_input, auto... values) {
     DevOutbox out;
     (cluster_.*on_input)(Clock::now(), values..., out);
     perform_all(out);
@@ -332,13 +333,13 @@ class Dev {
 
   void perform(const StartChild& start) {
     if (!hosts_.contains(start.node)) add_host(start.node);
-    Host& one = hosts_.at(start.node);
-    const run::Command& command = start.child == Child::daemon ? one.daemon : one.app;
+    Host& host = hosts_.at(start.node);
+    const run::Command& command = start.child == Child::daemon ? host.daemon : host.app;
     const auto pid = run::start_process(command);
-    one.pid(start.child) = pid ? *pid : 0;
+    host.pid(start.child) = pid ? *pid : 0;
     if (pid) return;
-    say(command.words.front() + " cannot be started: " + pid.error().message());
-    step(&DevCluster::on_ended, start.node, start.child, run::End{run::code_of(pid.error()), false});
+    show_message(command.words.front() + " cannot be started: " + pid.error().message());
+    step_cluster(&DevCluster::on_ended, start.node, start.child, run::End{run::code_of(pid.error()), false});
   }
   void perform(const SignalChild& signal) {
     const pid_t pid = hosts_.at(signal.node).pid(signal.child);
@@ -347,10 +348,10 @@ class Dev {
   void perform(const SwitchLoad&) { load_.set_nodes(cluster_.loading() ? running_nodes() : Nodes()); }
   void perform(const Partition&) { partition_changed_ = true; }
   void perform(const ShowStatus&) {
-    if (!keys_.active()) cli_.out << status_table() << std::flush;
+    if (!key_input_.active()) cli_.out << status_table() << std::flush;
   }
-  void perform(const run::Say& message) { say(message.text); }
-  void perform(const run::Exit& exit) { code_ = exit.code; }
+  void perform(const run::Say& message) { show_message(message.text); }
+  void perform(const run::Exit& exit) { exit_code_ = exit.code; }
 
   void add_host(int number) {
     const std::string name = node_name(number), seeds_file = folder_.path() + "/seeds";
@@ -358,7 +359,7 @@ class Dev {
     flags.insert(flags.end(), {"--name", name});
     if (!has_dev_flag_) flags.emplace_back("--dev");
     const auto take_port = [this](std::uint16_t port) {
-      return run::port_is_free(port) && ports_.insert(port).second;
+      return run::port_is_free(port) && used_ports_.insert(port).second;
     };
     const auto any_port = [&] {
       for (;;)
@@ -372,56 +373,58 @@ class Dev {
     Host added{.daemon = {plan.daemon_arguments, cli_.environment, SIGKILL, log},
                .app = {value_of(run::app_command(cli_.command, plan)), plan.app_environment, SIGKILL, log},
                .api = plan.api};
-    added.daemon.words.insert(added.daemon.words.begin(), {run::own_program(), "agent"});
-    if (added.app.words.empty()) added.app.words = {run::own_program(), "echo"};
+    added.daemon.words.insert(added.daemon.words.begin(), {run::own_executable_path(), "agent"});
+    if (added.app.words.empty()) added.app.words = {run::own_executable_path(), "echo"};
     hosts_.emplace(number, std::move(added));
     std::ofstream(seeds_file, std::ios::app) << plan.peer << "\n";
-    if (number == 1) say(plan.api + "/ui shows the cluster in a browser");
+    if (number == 1) show_message(plan.api + "/ui shows the cluster in a browser");
   }
 
   // --- requests to the nodes
 
   [[nodiscard]] Nodes running_nodes(bool only_ready = false) const {
     Nodes nodes;
-    for (const auto& [number, one] : hosts_)
-      if (cluster_.state(number) != NodeState::stopped && one.pids[0] != 0 && (one.ready || !only_ready))
-        nodes[number] = *parse_api_address(one.api);
+    for (const auto& [number, host] : hosts_)
+      if (cluster_.state(number) != NodeState::stopped && host.pids[0] != 0 && (host.ready || !only_ready))
+        nodes[number] = *parse_api_address(host.api);
     return nodes;
   }
 
   void start_sample() {
     next_sample_ = Clock::now() + sample_period;
-    if (!sampling_.valid()) sampling_ = std::async(std::launch::async, take_sample, running_nodes());
+    if (!pending_sample_.valid())
+      pending_sample_ = std::async(std::launch::async, take_sample, running_nodes());
     if (cluster_.loading()) load_.set_nodes(running_nodes());  // the set of running nodes may have changed
   }
 
   void on_sample(const Sample& sample) {
     sample_ = sample;
     const Instant now = Clock::now();
-    const auto passed =
-        static_cast<std::uint64_t>(std::max<std::int64_t>(1, (now - std::exchange(sampled_, now)) / 1ms));
+    const auto passed = static_cast<std::uint64_t>(
+        std::max<std::int64_t>(1, (now - std::exchange(last_sample_at_, now)) / 1ms));
     for (auto& [number, each] : hosts_) each.requests_per_second.reset();
     for (const auto& [number, requests] : sample_.requests) {
-      Host& one = hosts_.at(number);
-      if (one.pids[0] == 0) continue;
-      const std::uint64_t more = requests - std::min(requests, one.requests);
-      one.requests_per_second = one.ready ? (more * 1000 + 500) / passed : 0;
-      one.requests = requests;
-      one.ready = true;
+      Host& host = hosts_.at(number);
+      if (host.pids[0] == 0) continue;
+      const std::uint64_t more = requests - std::min(requests, host.requests);
+      host.requests_per_second = host.ready ? (more * 1000 + 500) / passed : 0;
+      host.requests = requests;
+      host.ready = true;
     }
     // Sends the partition again if a node has started since it was last sent.
     for (const auto& [number, requests] : sample_.requests)
       if (!cluster_.partition().empty() && !hosts_.at(number).partitioned) partition_changed_ = true;
     load_shown_ = load_.take_count();
     const std::string seen = summary(true);
-    if (!keys_.active() && !cluster_.quitting() && std::exchange(summary_, seen) != seen) say(seen);
+    if (!key_input_.active() && !cluster_.quitting() && std::exchange(last_summary_, seen) != seen)
+      show_message(seen);
   }
 
   // Sends the partition only to nodes that have responded: the others do not know the members' names yet.
   void start_partition() {
     const Nodes nodes = running_nodes(true);
     for (const auto& [number, ignored] : nodes) hosts_.at(number).partitioned = true;
-    partitioning_ = std::async(std::launch::async, apply_partition, nodes, cluster_.partition());
+    pending_partition_ = std::async(std::launch::async, apply_partition, nodes, cluster_.partition());
   }
 
   // --- the screen
@@ -429,16 +432,16 @@ class Dev {
   [[nodiscard]] std::string status_table() const {
     std::vector<std::vector<std::string>> rows{
         {"", "NODE", "STATE", "SEEN AS", "APP", "KEYS", "REQ/S", "API"}};
-    for (const auto& [number, one] : hosts_) {
+    for (const auto& [number, host] : hosts_) {
       const std::string name = node_name(number);
       const auto member = sample_.members.find(name);
       const bool known = member != sample_.members.end();
-      const auto& rate = one.requests_per_second;
+      const auto& rate = host.requests_per_second;
       rows.push_back({number == cluster_.selected() ? ">" : " ", name,
                       state_names[static_cast<std::size_t>(cluster_.state(number))],
                       known ? member->second.status : "-", known ? member->second.app : "-",
                       known ? percent(member->second.share) : "-", rate ? std::to_string(*rate) : "-",
-                      one.api});
+                      host.api});
     }
     return table(rows);
   }
@@ -454,8 +457,8 @@ class Dev {
     return text + ": " + joined(sample_.members, ", ", seen);
   }
 
-  void say(const std::string& text) {
-    if (!keys_.active()) cli_.out << text << "\n" << std::flush;
+  void show_message(const std::string& text) {
+    if (!key_input_.active()) cli_.out << text << "\n" << std::flush;
     messages_.push_back(text);
     if (messages_.size() > messages_shown) messages_.pop_front();
   }
@@ -470,31 +473,31 @@ class Dev {
     std::string screen = "\x1b[H";
     for (const std::string& line : split(text, '\n')) screen += line + "\x1b[K\r\n";
     screen += "\x1b[J";
-    if (drawn_.empty()) cli_.out << "\x1b[2J";
-    if (std::exchange(drawn_, screen) != screen) cli_.out << screen << std::flush;
+    if (last_screen_.empty()) cli_.out << "\x1b[2J";
+    if (std::exchange(last_screen_, screen) != screen) cli_.out << screen << std::flush;
   }
 
   const Context& cli_;
-  KeyInput keys_;
+  KeyInput key_input_;
   TempFolder folder_;
   bool has_dev_flag_;
   DevCluster cluster_;
   run::Descriptor signals_;    // declared before the threads below, so that they inherit the blocked signals
   std::map<int, Host> hosts_;  // by node number
-  std::set<std::uint16_t> ports_;
-  std::string typed_;  // input after the last complete command line
+  std::set<std::uint16_t> used_ports_;
+  std::string partial_line_;  // input after the last complete command line
   bool input_open_ = true;
-  Instant next_sample_ = Clock::now(), sampled_ = Clock::now();
+  Instant next_sample_ = Clock::now(), last_sample_at_ = Clock::now();
   Sample sample_;
   LoadGenerator::Count load_shown_;
-  std::string summary_, drawn_;
+  std::string last_summary_, last_screen_;
   std::deque<std::string> messages_;
-  std::optional<int> code_;
+  std::optional<int> exit_code_;
   LoadGenerator load_;
-  std::future<Sample> sampling_;
+  std::future<Sample> pending_sample_;
   // The apply_partition() call in progress. Only one runs at a time, so that changes are applied in order.
-  std::future<std::string> partitioning_;
-  bool partition_changed_ = false;  // the partition has changed since partitioning_ began
+  std::future<std::string> pending_partition_;
+  bool partition_changed_ = false;  // the partition has changed since pending_partition_ began
 };
 
 // Rejects options that must differ between nodes, since the user's settings apply to all of them.
@@ -517,7 +520,7 @@ void dev(const Context& given) {
   const config::Loaded loaded = load_settings(cli, cli.rest);
   refuse_per_node_options(loaded);
   const auto nodes = static_cast<int>(cli.number("--nodes", 3, 1, limits::dev_nodes));
-  throw Stop(Exit{Dev(cli, loaded, nodes).run()});
+  throw Stop(Exit{DevSession(cli, loaded, nodes).run()});
 }
 
 }  // namespace ringside::tools

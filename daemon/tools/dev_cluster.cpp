@@ -33,7 +33,7 @@ constexpr std::array operations{
 void say(DevOutbox& out, std::string text) {
   out.emplace_back(run::Say{std::move(text)});
 }
-void say_of(DevOutbox& out, int node, const std::string& text) {
+void say_about_node(DevOutbox& out, int node, const std::string& text) {
   say(out, node_name(node) + " " + text);
 }
 
@@ -66,16 +66,16 @@ Result<DevInput, std::string> parse_dev_input(std::string_view line) {
 }
 
 void DevCluster::start(DevOutbox& out) {
-  for (int node = 1; node <= count(); ++node) begin(node, out);
+  for (int node = 1; node <= count(); ++node) start_node(node, out);
 }
 
 // Starts the node's daemon and app, skipping either if it already runs.
-void DevCluster::begin(int node, DevOutbox& out) {
-  Node& one = at(node);
-  one.state = NodeState::running;
-  one.deadline = never;
+void DevCluster::start_node(int node, DevOutbox& out) {
+  Node& target = at(node);
+  target.state = NodeState::running;
+  target.deadline = never;
   for (const Child child : run::children)
-    if (!std::exchange(one.up[static_cast<std::size_t>(child)], true))
+    if (!std::exchange(target.up[static_cast<std::size_t>(child)], true))
       out.emplace_back(StartChild{node, child});
 }
 
@@ -91,14 +91,14 @@ void DevCluster::on_input(Instant now, const DevInput& input, DevOutbox& out) {
   switch (input.operation) {
     case Operation::kill:
       if (at(node).state == NodeState::ended)
-        return say_of(out, node, "has already exited; press c to start it");
+        return say_about_node(out, node, "has already exited; press c to start it");
       signal(node, SIGKILL, out);
-      return say_of(out, node, "is killed");
+      return say_about_node(out, node, "is killed");
     case Operation::stop:
-      if (at(node).state != NodeState::running) return say_of(out, node, "is not running");
+      if (at(node).state != NodeState::running) return say_about_node(out, node, "is not running");
       at(node).state = NodeState::stopped;
       signal(node, SIGSTOP, out);
-      return say_of(out, node, "is stopped");
+      return say_about_node(out, node, "is stopped");
     case Operation::resume: return resume(node, out);
     case Operation::partition:  // all nodes that the user disconnects form one side of the partition
       partition_.insert(node);
@@ -117,8 +117,8 @@ void DevCluster::on_input(Instant now, const DevInput& input, DevOutbox& out) {
       if (count() >= limits::dev_nodes)
         return say(out, "there are already " + std::to_string(limits::dev_nodes) + " nodes, the maximum");
       nodes_.emplace_back();
-      say_of(out, count(), "is added");
-      return begin(count(), out);
+      say_about_node(out, count(), "is added");
+      return start_node(count(), out);
     case Operation::drain: return drain(now, node, out);
     case Operation::quit: return quit(now, out);
     case Operation::status: out.emplace_back(ShowStatus{}); return;
@@ -126,62 +126,62 @@ void DevCluster::on_input(Instant now, const DevInput& input, DevOutbox& out) {
 }
 
 void DevCluster::resume(int node, DevOutbox& out) {
-  Node& one = at(node);
-  if (one.state == NodeState::draining)
-    return say_of(out, node, "is draining; press c to start it once it has exited");
-  if (one.state == NodeState::stopped) {
+  Node& target = at(node);
+  if (target.state == NodeState::draining)
+    return say_about_node(out, node, "is draining; press c to start it once it has exited");
+  if (target.state == NodeState::stopped) {
     signal(node, SIGCONT, out);
-    say_of(out, node, "continues");
-  } else if (one.has(Child::daemon) && one.has(Child::app)) {
+    say_about_node(out, node, "continues");
+  } else if (target.has(Child::daemon) && target.has(Child::app)) {
     return;
   } else {
-    say_of(out, node, "is started");
+    say_about_node(out, node, "is started");
   }
-  begin(node, out);
+  start_node(node, out);
 }
 
 void DevCluster::drain(Instant now, int node, DevOutbox& out) {
-  Node& one = at(node);
-  if (one.state == NodeState::ended) return say_of(out, node, "has already exited");
-  if (one.state == NodeState::draining) return say_of(out, node, "is already draining");
-  if (one.state == NodeState::stopped) signal(node, SIGCONT, out);
-  one.state = NodeState::draining;
-  one.deadline = now + drain_timeout_ + limits::daemon_end_time;
-  say_of(out, node, "is draining");
-  out.emplace_back(SignalChild{node, one.has(Child::daemon) ? Child::daemon : Child::app, SIGTERM});
+  Node& target = at(node);
+  if (target.state == NodeState::ended) return say_about_node(out, node, "has already exited");
+  if (target.state == NodeState::draining) return say_about_node(out, node, "is already draining");
+  if (target.state == NodeState::stopped) signal(node, SIGCONT, out);
+  target.state = NodeState::draining;
+  target.deadline = now + drain_timeout_ + limits::daemon_end_time;
+  say_about_node(out, node, "is draining");
+  out.emplace_back(SignalChild{node, target.has(Child::daemon) ? Child::daemon : Child::app, SIGTERM});
 }
 
 // Sends SIGTERM to all nodes at once, since no keys need to be handed over. A second call sends SIGKILL.
 void DevCluster::quit(Instant now, DevOutbox& out) {
-  const bool again = std::exchange(quitting_, true);
-  quit_deadline_ = again ? never : now + limits::dev_quit_time;
+  const bool was_quitting = std::exchange(quitting_, true);
+  quit_deadline_ = was_quitting ? never : now + limits::dev_quit_time;
   for (int node = 1; node <= count(); ++node) {
     at(node).deadline = never;
-    signal(node, again ? SIGKILL : SIGTERM, out);
+    signal(node, was_quitting ? SIGKILL : SIGTERM, out);
     if (at(node).state == NodeState::stopped) signal(node, SIGCONT, out);
     at(node).state = NodeState::draining;
   }
-  if (loading_ && !again) out.emplace_back(SwitchLoad{});
-  if (std::ranges::none_of(nodes_, &Node::has_any)) out.emplace_back(run::Exit{0});
+  if (loading_ && !was_quitting) out.emplace_back(SwitchLoad{});
+  if (std::ranges::none_of(nodes_, &Node::has_any_process)) out.emplace_back(run::Exit{0});
 }
 
 void DevCluster::on_ended(Instant now, int node, Child child, run::End end, DevOutbox& out) {
-  Node& one = at(node);
-  one.up[static_cast<std::size_t>(child)] = false;
-  if (!one.has_any()) {
-    one.state = NodeState::ended;
-    one.deadline = never;
+  Node& target = at(node);
+  target.up[static_cast<std::size_t>(child)] = false;
+  if (!target.has_any_process()) {
+    target.state = NodeState::ended;
+    target.deadline = never;
   }
   if (quitting_) {
-    if (std::ranges::none_of(nodes_, &Node::has_any)) out.emplace_back(run::Exit{0});
+    if (std::ranges::none_of(nodes_, &Node::has_any_process)) out.emplace_back(run::Exit{0});
     return;
   }
-  if (end.code != 128 + SIGKILL && end.code != 0 && one.state != NodeState::draining)
+  if (end.code != 128 + SIGKILL && end.code != 0 && target.state != NodeState::draining)
     say(out, node_name(node) + ": " + run::describe(child, end));
-  if (child == Child::daemon && one.state == NodeState::draining) {
+  if (child == Child::daemon && target.state == NodeState::draining) {
     out.emplace_back(SignalChild{node, Child::app, SIGTERM});
-    one.deadline = now + drain_timeout_;
-  } else if (child == Child::daemon && one.has(Child::app)) {
+    target.deadline = now + drain_timeout_;
+  } else if (child == Child::daemon && target.has(Child::app)) {
     out.emplace_back(SignalChild{node, Child::app, SIGKILL});  // the app dies with its daemon, as in a crash
   }
 }
@@ -191,7 +191,7 @@ void DevCluster::on_deadline(Instant now, DevOutbox& out) {
   for (int node = 1; node <= count(); ++node) {
     if (at(node).deadline > now) continue;
     at(node).deadline = never;
-    say_of(out, node, "did not exit in time, so it is being killed");
+    say_about_node(out, node, "did not exit in time, so it is being killed");
     signal(node, SIGKILL, out);
   }
 }

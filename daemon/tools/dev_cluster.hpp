@@ -54,6 +54,7 @@ struct Partition {};   // DevCluster::partition() has changed
 struct ShowStatus {};
 using DevAction =
     std::variant<StartChild, SignalChild, SwitchLoad, Partition, ShowStatus, run::Say, run::Exit>;
+// The actions that the caller must perform, in order.
 using DevOutbox = std::vector<DevAction>;
 
 class DevCluster {
@@ -63,7 +64,7 @@ class DevCluster {
     std::array<bool, 2> up{};  // whether each process runs, indexed by Child
     Instant deadline = never;  // when the node's drain times out
     [[nodiscard]] bool has(Child child) const { return up[static_cast<std::size_t>(child)]; }
-    [[nodiscard]] bool has_any() const { return up[0] || up[1]; }
+    [[nodiscard]] bool has_any_process() const { return up[0] || up[1]; }
   };
   DevCluster(int nodes, Millis drain_timeout)
       : nodes_(static_cast<std::size_t>(nodes)), drain_timeout_(drain_timeout) {}
@@ -90,7 +91,7 @@ class DevCluster {
   [[nodiscard]] int count() const { return static_cast<int>(nodes_.size()); }
   Node& at(int node) { return nodes_[static_cast<std::size_t>(node - 1)]; }
   // Starts the node's daemon and app.
-  void begin(int node, DevOutbox&);
+  void start_node(int node, DevOutbox&);
   void signal(int node, int number, DevOutbox&);
   void resume(int node, DevOutbox&);
   void drain(Instant now, int node, DevOutbox&);

@@ -31,7 +31,7 @@ struct Client {
 };
 
 // Reads and writes what is possible now; false when the connection has ended.
-bool serve(Client& client, short events) {
+bool serve_client(Client& client, short events) {
   if ((events & (POLLIN | POLLHUP | POLLERR)) != 0) {
     std::array<char, 16 * 1024> bytes;
     const ssize_t size = ::recv(client.fd.get(), bytes.data(), bytes.size(), MSG_DONTWAIT);
@@ -69,7 +69,7 @@ bool EchoConnection::read_head() {
   response_.pop_back();
   keep_alive_ = head.keep_alive;
   is_head_request_ = head.method == "HEAD";
-  to_http10_ = head.http10;
+  is_http10_client_ = head.http10;
   if (head.expect_continue) output_ += "HTTP/1.1 100 Continue\r\n\r\n";
   body_ = http1::BodyReader(head.framing);
   body_bytes_ = 0;
@@ -106,7 +106,7 @@ void EchoConnection::respond(int status, std::string_view body) {
   head.fields.push_back({"Content-Type", status == 200 ? "application/json" : "text/plain"});
   head.framing = {is_head_request_ ? http::BodyKind::none : http::BodyKind::length, body.size()};
   head.keep_alive = keep_alive_;
-  http1::write(output_, head, to_http10_);
+  http1::write(output_, head, is_http10_client_);
   if (!is_head_request_) output_ += body;
   closing_ = !keep_alive_;
 }
@@ -135,7 +135,8 @@ void echo(const Context& cli) {
     if (::poll(sources.data(), sources.size(), -1) < 0) continue;
     auto client = all.begin();
     for (const pollfd& source : std::span(sources).subspan(1))
-      client = source.revents == 0 || serve(*client, source.revents) ? std::next(client) : all.erase(client);
+      client = source.revents == 0 || serve_client(*client, source.revents) ? std::next(client)
+                                                                            : all.erase(client);
     if (sources[0].revents == 0) continue;
     run::Descriptor fd(::accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
     if (fd) all.push_back({std::move(fd), EchoConnection(name)});

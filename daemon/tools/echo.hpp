@@ -17,10 +17,12 @@ class EchoConnection {
   // Buffers `bytes`, which may end within a request, and responds to each complete request.
   void receive(std::string_view bytes);
   [[nodiscard]] const std::string& output() const { return output_; }
+  // Discards the first `bytes` of output(), which the caller has sent.
   void sent(std::size_t bytes) { output_.erase(0, bytes); }
   [[nodiscard]] bool closing() const { return closing_; }  // close after the output has been sent
 
  private:
+  // These two return false if they need more bytes, or have refused the request.
   bool read_head();
   bool read_body();
   bool refuse(const http1::Refusal&);  // responds with the parser's error; always returns false
@@ -32,7 +34,8 @@ class EchoConnection {
   http1::BodyReader body_;
   std::string response_;  // the unfinished response to the request whose body is being read
   std::uint64_t body_bytes_ = 0;
-  bool in_body_ = false, keep_alive_ = true, is_head_request_ = false, to_http10_ = false, closing_ = false;
+  bool in_body_ = false, keep_alive_ = true, is_head_request_ = false, is_http10_client_ = false,
+       closing_ = false;
 };
 
 }  // namespace ringside::tools

@@ -21,10 +21,10 @@ using namespace std::chrono_literals;
 
 constexpr std::int64_t nodes_max = 4096;
 constexpr std::int64_t minutes_max = 7 * 24 * 60;
-constexpr std::uint64_t addresses = 60'000;  // addresses available in the simulated network
+constexpr std::uint64_t available_addresses = 60'000;  // addresses available in the simulated network
 
 // Parses a flag's percentage ("5%", "0.5%" or "5") and returns it in thousandths.
-std::uint32_t per_mille(const Context& cli, std::string_view flag) {
+std::uint32_t read_per_mille(const Context& cli, std::string_view flag) {
   const std::string text = cli.get(flag).value_or("0");
   double percent = -1;
   const char* end = text.data() + text.size() - (text.ends_with('%') ? 1 : 0);
@@ -70,15 +70,15 @@ sim::Scenario read_scenario(const Context& cli, const config::Config& config) {
   scenario.nodes = static_cast<std::size_t>(cli.number("--nodes", 10, 1, nodes_max));
   scenario.time = std::chrono::minutes(cli.number("--minutes", 10, 1, minutes_max));
   scenario.seed = static_cast<std::uint64_t>(cli.number("--seed", 1, 0));
-  scenario.loss_per_mille = per_mille(cli, "--loss");
-  scenario.freeze_per_mille = per_mille(cli, "--freeze");
+  scenario.loss_per_mille = read_per_mille(cli, "--loss");
+  scenario.freeze_per_mille = read_per_mille(cli, "--freeze");
   if (const auto text = cli.get("--partition"))
     scenario.partition = read_partition(*text, scenario.nodes, scenario.time);
   if (cli.has("--churn")) {
     const Duration every = cli.duration("--churn", 0ms, 100ms);
     if (scenario.nodes < 3) throw Stop(usage, "--churn needs at least three nodes");
-    if (scenario.nodes + static_cast<std::uint64_t>(scenario.time / every) > addresses)
-      throw Stop(usage, "--churn would need more than " + std::to_string(addresses) +
+    if (scenario.nodes + static_cast<std::uint64_t>(scenario.time / every) > available_addresses)
+      throw Stop(usage, "--churn would need more than " + std::to_string(available_addresses) +
                             " nodes; use a longer time, or fewer --minutes");
     scenario.churn = every;
   }
@@ -122,17 +122,18 @@ Json to_json(const sim::Scenario& scenario, const sim::Report& report) {
   return out;
 }
 
-std::string in_seconds(const Json& value) {
+std::string format_seconds(const Json& value) {
   if (value.is_null()) return "never";
   char text[32];
   std::snprintf(text, sizeof text, "%.1f s", value.get<double>());
   return text;
 }
 
-std::string agreement(const Json& report) {
+std::string agreement_text(const Json& report) {
   const Json& after = report["agreed_after_s"];
-  if (after.is_null()) return "disagree, and still did " + in_seconds(seconds(sim::settle_limit)) + " later";
-  return after.get<double>() > 0 ? "agreed " + in_seconds(after) + " later" : "agree";
+  if (after.is_null())
+    return "disagree, and still did " + format_seconds(seconds(sim::settle_limit)) + " later";
+  return after.get<double>() > 0 ? "agreed " + format_seconds(after) + " later" : "agree";
 }
 
 std::string render_report(const Json& report) {
@@ -140,11 +141,12 @@ std::string render_report(const Json& report) {
   const auto row = [&out](const std::string& name, const std::string& value) {
     out += padded(name, 24) + "  " + value + "\n";
   };
-  row("cold start", "all agree after " + in_seconds(report["cold_start_s"]));
+  row("cold start", "all agree after " + format_seconds(report["cold_start_s"]));
   for (const auto& dead : report["detections"])
     row(dead["name"].get<std::string>() + " killed",
-        "suspected after " + in_seconds(dead["suspected_s"]) + ", removed from the first ring after " +
-            in_seconds(dead["first_out_s"]) + ", from the last after " + in_seconds(dead["last_out_s"]));
+        "suspected after " + format_seconds(dead["suspected_s"]) + ", removed from the first ring after " +
+            format_seconds(dead["first_out_s"]) + ", from the last after " +
+            format_seconds(dead["last_out_s"]));
   if (report["joined"] > 0)
     row("churn", report["joined"].dump() + " joined, " + report["left"].dump() + " left");
   row("suspicions", report["suspicions"].dump() + " of nodes that were running and reachable");
@@ -155,9 +157,9 @@ std::string render_report(const Json& report) {
   row("ring changes", report["ring_changes"].dump() + " in total, over all nodes");
   if (report["disagreements"].empty()) row("owners", "the nodes agreed throughout");
   for (const auto& stretch : report["disagreements"])
-    row("owners", "from " + in_seconds(stretch["at_s"]) + " for " + in_seconds(stretch["lasts_s"]) +
+    row("owners", "from " + format_seconds(stretch["at_s"]) + " for " + format_seconds(stretch["lasts_s"]) +
                       " up to " + stretch["worst_percent"].dump() + " % of lookups differ");
-  row("at the end", report["running_at_end"].dump() + " nodes run, and they " + agreement(report));
+  row("at the end", report["running_at_end"].dump() + " nodes run, and they " + agreement_text(report));
   row("trace", report["trace_hash"].get<std::string>() + ", " + report["events"].dump() + " events");
   return out;
 }

@@ -16,13 +16,14 @@ namespace {
 
 constexpr std::size_t top_keys = 10;  // as many slow keys as fit on a screen below a few members
 
+// One snapshot of the cluster's counters.
 struct Poll {
   Instant at{};
   Json cluster{};  // response of GET /v1/cluster; counters are totals since each member started
 };
 
 // Returns the member's report in the previous poll; null if the member missed that poll or restarted since.
-const Json* report_before(const Poll& before, const Json& member) {
+const Json* previous_report(const Poll& before, const Json& member) {
   for (const Json& each : before.cluster.at("members")) {
     if (each.at("address") != member.at("address") || each.at("report").is_null()) continue;
     const Json::json_pointer boot("/report/self/boot_id");
@@ -35,25 +36,25 @@ const Json* report_before(const Poll& before, const Json& member) {
 // histogram. The estimate is the upper bound of the bucket that contains it.
 Json p99_ms(const Json& before, const Json& now) {
   const Json &bounds = now.at("bounds_us"), &counts = now.at("counts");
-  std::vector<double> more;
+  std::vector<double> new_counts;
   double all = 0;
   for (std::size_t i = 0; i < counts.size(); ++i) {
-    more.push_back(counts[i].get<double>() - before.at("counts").at(i).get<double>());
-    all += more.back();
+    new_counts.push_back(counts[i].get<double>() - before.at("counts").at(i).get<double>());
+    all += new_counts.back();
   }
   double seen = 0;
   for (std::size_t i = 0; i < bounds.size() && all > 0; ++i)
-    if ((seen += more[i]) >= all * 0.99) return bounds[i].get<double>() / 1000;
+    if ((seen += new_counts[i]) >= all * 0.99) return bounds[i].get<double>() / 1000;
   return nullptr;
 }
 
 // Returns a member's table row, with its rates since the previous poll, which was `seconds` ago.
-Json member_since(const Poll& before, const Json& member, double seconds) {
+Json member_rates_since(const Poll& before, const Json& member, double seconds) {
   Json row{{"name", member.at("name")},
            {"status", member.at("status")},
            {"app", member.at("app")},
            {"share", member.at("share")}};
-  const Json* earlier = member.at("report").is_null() ? nullptr : report_before(before, member);
+  const Json* earlier = member.at("report").is_null() ? nullptr : previous_report(before, member);
   if (earlier == nullptr || seconds <= 0) return row;
   const Json &then = earlier->at("traffic"), &now = member.at("report").at("traffic");
   const auto rate = [&](const char* counter) {
@@ -73,7 +74,7 @@ Json changes_between(const Poll& before, const Poll& now) {
   const double seconds = std::chrono::duration<double>(now.at - before.at).count();
   Json members = Json::array();
   for (const Json& member : now.cluster.at("members"))
-    members.push_back(member_since(before, member, seconds));
+    members.push_back(member_rates_since(before, member, seconds));
   Json keys = now.cluster.at("slow_keys");
   while (keys.size() > top_keys) keys.erase(keys.size() - 1);
   return {{"asked", now.cluster.at("asked")},
@@ -121,13 +122,13 @@ void top(const Context& cli) {
   if (cli.has("--browser")) return open_browser(cli);
   const Millis every = cli.duration("--every", Millis{2000}, Millis{100});
   const auto times = cli.number("--times", 0, 0);
-  const bool screen = &cli.out == &std::cout && ::isatty(STDOUT_FILENO) == 1;
+  const bool is_terminal = &cli.out == &std::cout && ::isatty(STDOUT_FILENO) == 1;
   Poll before{cli.now(), ask(cli, {"/v1/cluster"})};
   for (std::int64_t i = 0; times == 0 || i < times; ++i) {
     cli.sleep(every);
     Poll now{cli.now(), ask(cli, {"/v1/cluster"})};
     const Json seen = changes_between(before, now);
-    const std::string clear = screen ? "\x1b[H\x1b[J" : "";
+    const std::string clear = is_terminal ? "\x1b[H\x1b[J" : "";
     cli.out << (wants_text(cli) ? clear + render_top(seen) : seen.dump() + "\n") << std::flush;
     before = std::move(now);
   }

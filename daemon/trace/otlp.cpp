@@ -60,7 +60,7 @@ void add_attribute(pbf_writer& message, pbf_tag_type field, const Attribute& att
 }
 
 // Truncates a long string value, without splitting a UTF-8 character.
-Attribute shortened(Attribute attribute) {
+Attribute with_truncated_text(Attribute attribute) {
   auto* const text = std::get_if<std::string_view>(&attribute.value);
   if (text == nullptr || text->size() <= limits::span_text_bytes) return attribute;
   std::size_t size = limits::span_text_bytes;
@@ -85,7 +85,7 @@ void append_span(const Span& span, std::string& spans) {
   message.add_fixed64(SpanField::start, nanoseconds_of(span.start));
   message.add_fixed64(SpanField::end, nanoseconds_of(span.end));
   for (const Attribute& attribute : span.attributes)
-    add_attribute(message, SpanField::attributes, shortened(attribute));
+    add_attribute(message, SpanField::attributes, with_truncated_text(attribute));
   if (span.link) {
     pbf_writer link(message, SpanField::links);
     add_ids(link, *span.link);
@@ -95,20 +95,21 @@ void append_span(const Span& span, std::string& spans) {
 
 std::string export_request(const std::map<std::string, std::string>& resource, std::string_view spans) {
   std::string attributes, scope_spans, request;
-  pbf_writer of_resource(attributes), of_scope(scope_spans), of_request(request);
+  pbf_writer resource_writer(attributes), scope_writer(scope_spans), request_writer(request);
   for (const auto& [name, value] : resource)
-    add_attribute(of_resource, ResourceField::attributes, {name, std::string_view(value)});
-  pbf_writer(of_scope, ScopeSpansField::scope).add_string(ScopeField::name, "ringside");
+    add_attribute(resource_writer, ResourceField::attributes, {name, std::string_view(value)});
+  pbf_writer(scope_writer, ScopeSpansField::scope).add_string(ScopeField::name, "ringside");
   scope_spans += spans;
   {
-    pbf_writer resource_spans(of_request, RequestField::resource_spans);  // its destructor writes the length
+    pbf_writer resource_spans(request_writer,
+                              RequestField::resource_spans);  // its destructor writes the length
     resource_spans.add_message(ResourceSpansField::resource, attributes);
     resource_spans.add_message(ResourceSpansField::scope_spans, scope_spans);
   }
   return request;
 }
 
-Rejections rejections_in(std::string_view response) {
+Rejections parse_rejections(std::string_view response) {
   using protozero::pbf_wire_type;
   using protozero::tag_and_type;
   Rejections found;

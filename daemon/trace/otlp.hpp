@@ -40,12 +40,12 @@ void append_span(const Span&, std::string& spans);
 [[nodiscard]] std::string export_request(const std::map<std::string, std::string>& resource,
                                          std::string_view spans);
 
-// The spans that a receiver rejected. rejections_in() reads them from the ExportTracePartialSuccess at the
+// The spans that a receiver rejected. parse_rejections() reads them from the ExportTracePartialSuccess at the
 // start of a successful response, and reports none if the response contains anything else.
 struct Rejections {
   std::uint64_t spans = 0;
   std::string message{};
 };
-[[nodiscard]] Rejections rejections_in(std::string_view response);
+[[nodiscard]] Rejections parse_rejections(std::string_view response);
 
 }  // namespace ringside::trace

@@ -11,7 +11,7 @@
 namespace ringside::trace {
 namespace {
 
-using Checked = Result<void, std::string>;
+using CheckResult = Result<void, std::string>;
 using Pairs = std::vector<std::pair<std::string, std::string>>;
 
 struct Variable {
@@ -29,14 +29,14 @@ struct Variables {
     return {std::move(name), found == all.end() ? std::string_view() : http::trim(found->second)};
   }
   // Returns the exporter variable that is specific to traces if it is set, and otherwise the general one.
-  [[nodiscard]] Variable of_exporter(const std::string& suffix) const {
-    Variable own = get("OTEL_EXPORTER_OTLP_TRACES_" + suffix);
-    return own.value.empty() ? get("OTEL_EXPORTER_OTLP_" + suffix) : own;
+  [[nodiscard]] Variable exporter_variable(const std::string& suffix) const {
+    Variable for_traces = get("OTEL_EXPORTER_OTLP_TRACES_" + suffix);
+    return for_traces.value.empty() ? get("OTEL_EXPORTER_OTLP_" + suffix) : for_traces;
   }
 };
 
 // Reads "name=value,name=value", with percent-encoded values.
-std::optional<Pairs> pairs_in(std::string_view text) {
+std::optional<Pairs> parse_pairs(std::string_view text) {
   Pairs pairs;
   while (!text.empty()) {
     std::string_view item = http::next_element(text);
@@ -55,39 +55,41 @@ bool is_tracing_enabled(const Variables& variables) {
   const auto is_otlp = [](const std::string& name) {
     return http::equals_ignore_case(http::trim(name), "otlp");
   };
-  return !variables.of_exporter("ENDPOINT").value.empty() && !variables.get("OTEL_SDK_DISABLED").is("true") &&
+  return !variables.exporter_variable("ENDPOINT").value.empty() &&
+         !variables.get("OTEL_SDK_DISABLED").is("true") &&
          (exporters.value.empty() || std::ranges::any_of(split(exporters.value, ','), is_otlp));
 }
 
-Checked check_protocol(const Variables& variables, Settings&) {
+CheckResult check_protocol(const Variables& variables, Settings&) {
   // http/json is allowed because such a receiver also accepts protobuf, at the same URL.
-  if (const Variable protocol = variables.of_exporter("PROTOCOL");
+  if (const Variable protocol = variables.exporter_variable("PROTOCOL");
       !protocol.value.empty() && !protocol.is("http/protobuf") && !protocol.is("http/json"))
     return protocol.name + " is " + quote(protocol.value) +
            ", and ringside sends OTLP only over HTTP; set it to http/protobuf, and the endpoint to the "
            "receiver's port "
            "for HTTP, usually 4318";
-  if (const Variable certificate = variables.of_exporter("CLIENT_CERTIFICATE"); !certificate.value.empty())
+  if (const Variable certificate = variables.exporter_variable("CLIENT_CERTIFICATE");
+      !certificate.value.empty())
     return certificate.name +
            " is set, and ringside has no client certificate for traces; send them to a collector "
            "on this host";
   return {};
 }
 
-Checked read_endpoint(const Variables& variables, Settings& settings) {
-  const Variable endpoint = variables.of_exporter("ENDPOINT");
-  const std::string wrong = endpoint.name + " is not a URL like http://localhost:4318";
+CheckResult read_endpoint(const Variables& variables, Settings& settings) {
+  const Variable endpoint = variables.exporter_variable("ENDPOINT");
+  const std::string error_text = endpoint.name + " is not a URL like http://localhost:4318";
   std::string_view rest = endpoint.value;
   const bool tls = take_prefix(rest, "https://");
-  if (!tls && !take_prefix(rest, "http://")) return wrong + "; begin it with http:// or https://";
+  if (!tls && !take_prefix(rest, "http://")) return error_text + "; begin it with http:// or https://";
   if (std::ranges::any_of(rest, [](unsigned char c) { return c <= ' ' || c >= 0x7F || c == '#'; }))
-    return wrong + "; percent-encode spaces and other special characters";
+    return error_text + "; percent-encode spaces and other special characters";
   settings.authority = rest.substr(0, rest.find_first_of("/?"));
   rest.remove_prefix(settings.authority.size());
   if (settings.authority.find('@') != std::string::npos)
     return endpoint.name + " has a user name; put the credentials in OTEL_EXPORTER_OTLP_HEADERS";
   auto address = parse_address(settings.authority, tls ? 443 : 80);
-  if (!address || address->is_unix()) return wrong + "; correct its host and port";
+  if (!address || address->is_unix()) return error_text + "; correct its host and port";
   settings.address = std::move(*address);
   settings.address.tls = tls;
 
@@ -96,27 +98,27 @@ Checked read_endpoint(const Variables& variables, Settings& settings) {
   if (endpoint.name == "OTEL_EXPORTER_OTLP_ENDPOINT")
     settings.path += settings.path.ends_with('/') ? "v1/traces" : "/v1/traces";
   settings.path += rest.substr(path.size());
-  settings.ca_file = variables.of_exporter("CERTIFICATE").value;
+  settings.ca_file = variables.exporter_variable("CERTIFICATE").value;
   return {};
 }
 
-Checked read_fields(const Variables& variables, Settings& settings) {
-  const Variable headers = variables.of_exporter("HEADERS");
-  const std::string wrong =
+CheckResult read_headers(const Variables& variables, Settings& settings) {
+  const Variable headers = variables.exporter_variable("HEADERS");
+  const std::string error_text =
       headers.name + " is not in the form name=value,name=value; percent-encode ',' and '%' in values";
-  const auto pairs = pairs_in(headers.value);
-  if (!pairs) return wrong;
+  const auto pairs = parse_pairs(headers.value);
+  if (!pairs) return error_text;
   for (const auto& [name, value] : *pairs) {
     if (!http::all_of(name, http::token_byte) ||
         std::ranges::any_of(value, [](unsigned char c) { return c < ' ' || c == 0x7F; }))
-      return wrong;
+      return error_text;
     settings.fields += name + ": " + value + "\r\n";
   }
   return {};
 }
 
-Checked read_timeout(const Variables& variables, Settings& settings) {
-  const Variable timeout = variables.of_exporter("TIMEOUT");
+CheckResult read_timeout(const Variables& variables, Settings& settings) {
+  const Variable timeout = variables.exporter_variable("TIMEOUT");
   if (timeout.value.empty()) return {};
   const auto millis = parse_integer(timeout.value);
   if (!millis || *millis < 0)
@@ -126,10 +128,10 @@ Checked read_timeout(const Variables& variables, Settings& settings) {
   return {};
 }
 
-Checked read_resource(const Variables& variables, Settings& settings) {
+CheckResult read_resource(const Variables& variables, Settings& settings) {
   const Variable attributes = variables.get("OTEL_RESOURCE_ATTRIBUTES"),
                  service = variables.get("OTEL_SERVICE_NAME");
-  auto pairs = pairs_in(attributes.value);
+  auto pairs = parse_pairs(attributes.value);
   if (!pairs)
     return attributes.name +
            " is not in the form name=value,name=value; percent-encode ',' and '%' in values";
@@ -142,7 +144,7 @@ Checked read_resource(const Variables& variables, Settings& settings) {
   return {};
 }
 
-Checked read_sampler(const Variables& variables, Settings& settings) {
+CheckResult read_sampler(const Variables& variables, Settings& settings) {
   Variable sampler = variables.get("OTEL_TRACES_SAMPLER");
   if (sampler.value.empty()) return {};
   const std::string written = quote(sampler.value);
@@ -177,7 +179,7 @@ Result<std::optional<Settings>, std::string> read_settings(std::span<const Pairs
                        {"service.instance.id", std::string(node)},
                        {"ringside.version", std::string(version)}};
   for (const auto read :
-       {check_protocol, read_endpoint, read_fields, read_timeout, read_resource, read_sampler})
+       {check_protocol, read_endpoint, read_headers, read_timeout, read_resource, read_sampler})
     if (auto done = read(variables, settings); !done) return std::move(done).error();
   return std::optional(std::move(settings));
 }

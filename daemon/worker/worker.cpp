@@ -1,6 +1,10 @@
 // Wires up the components of one worker thread, and passes connections, views and drains on to them. A view
 // is a snapshot of the cluster's members and hash ring. A drain is a graceful shutdown, and a link is an
 // HTTP/2 connection between two members.
+//
+// A slot is one of the app.max_concurrency requests that the app may handle at a time. A pin keeps a key on
+// the member whose app serves it, even if the hash ring names another owner. The adapter serves the API of
+// another runtime, so that apps written for it can use keys. A stage is request middleware.
 #include "daemon/worker/worker.hpp"
 
 #include <sys/socket.h>
@@ -54,15 +58,15 @@ keys::KeyService::Options key_options(const config::Config& config, std::size_t 
 
 }  // namespace
 
-Shared::Shared(const config::Config& config, obs::Metrics& metrics, std::span<const Feature* const> listed,
-               std::uint64_t seed)
-    : room(std::make_shared<AppCapacity>(config.app.max_concurrency, metrics.workers.size())),
+Shared::Shared(const config::Config& config, obs::Metrics& metrics,
+               std::span<const Feature* const> enabled_features, std::uint64_t seed)
+    : app_capacity(std::make_shared<AppCapacity>(config.app.max_concurrency, metrics.workers.size())),
       key_service(key_options(config, metrics.workers.size()), metrics.state, metrics.workers.size(), seed) {
   if (config.app.max_concurrency > 0)
     slots = std::make_shared<AppSlots>(config.app.max_concurrency, metrics.workers.size());
   declarations.endpoints.add(core_endpoints());
   NodeSetup setup{config, metrics, key_service, features};
-  for (const Feature* each : listed) {
+  for (const Feature* each : enabled_features) {
     declarations.add(*each);
     std::unique_ptr<FeatureNode> node = each->start(setup);
     key_service.add_part_type(node->part_type());
@@ -70,6 +74,7 @@ Shared::Shared(const config::Config& config, obs::Metrics& metrics, std::span<co
   }
 }
 
+// The components of one worker. Once its thread has started, only that thread uses them.
 struct Worker::State {
   State(std::size_t index, const config::Config& config, const obs::Metrics& metrics, std::uint64_t seed,
         Control& control, Shared& shared)
@@ -77,36 +82,36 @@ struct Worker::State {
         context(thread.context(), config, metrics, *metrics.workers[index], seed),
         access_guards(context.batch, shared.key_service, index),
         app_queue(context, shared.slots, index),
-        connections(context, shared.room, index),
+        connections(context, shared.app_capacity, index),
         relay(context, [this] { finish_draining(); }),
         restart_queue(context),
         load(seed ^ 1),
-        peer_acceptor(context,
-                      {.http2 = [this](net::Stream&& stream) { serve_http2(peers, std::move(stream), ""); },
-                       .calls = [this](net::Stream&& stream) { relay.accept_peer(std::move(stream)); },
-                       .gossip =
-                           [&control](net::Stream::Released connection, std::string remote) {
-                             control.adopt_gossip(std::move(connection), std::move(remote));
-                           }}),
-        proxied(context, [this] { finish_draining(); }),
+        peer_tls_acceptor(
+            context, {.http2 = [this](net::Stream&& stream) { serve_http2(peers, std::move(stream), ""); },
+                      .calls = [this](net::Stream&& stream) { relay.accept_peer(std::move(stream)); },
+                      .gossip =
+                          [&control](net::Stream::Released connection, std::string remote) {
+                            control.adopt_gossip(std::move(connection), std::move(remote));
+                          }}),
+        ringpop_server(context, [this] { finish_draining(); }),
         detached(context, [this] { finish_draining(); }) {
-    static_cast<Parts&>(context) = {.control = &control,
-                                    .dispatcher = &connections,
-                                    .app_queue = &app_queue,
-                                    .breakers = &connections.breakers,
-                                    .relay = &relay,
-                                    .restart_queue = &restart_queue,
-                                    .watches = &watches,
-                                    .detached = &detached,
-                                    .declarations = &shared.declarations,
-                                    .features = &features,
-                                    .upstream_heads = &upstream_heads,
-                                    .load = &load,
-                                    .key_service = &shared.key_service,
-                                    .access_guards = &access_guards,
-                                    .store = shared.store ? &*shared.store : nullptr,
-                                    .spans = shared.spans,
-                                    .make_pipeline = make_pipeline};
+    static_cast<Components&>(context) = {.control = &control,
+                                         .dispatcher = &connections,
+                                         .app_queue = &app_queue,
+                                         .breakers = &connections.breakers,
+                                         .relay = &relay,
+                                         .restart_queue = &restart_queue,
+                                         .watches = &watches,
+                                         .detached = &detached,
+                                         .declarations = &shared.declarations,
+                                         .features = &features,
+                                         .upstream_heads = &upstream_heads,
+                                         .load = &load,
+                                         .key_service = &shared.key_service,
+                                         .access_guards = &access_guards,
+                                         .store = shared.store ? &*shared.store : nullptr,
+                                         .spans = shared.spans,
+                                         .make_pipeline = make_pipeline};
     for (const auto& node : shared.features)
       if (auto feature = node->make_worker({context, index, [this] { finish_draining(); }}))
         features.add(std::move(feature));
@@ -138,6 +143,7 @@ struct Worker::State {
   }
 
   template <class Session>
+  // Removes a closed connection, and destroys it at the end of the event loop's iteration.
   void delete_later(net::Owned<Session>& sessions, Session& closed) {
     auto taken = sessions.take(closed);
     if (!taken) return;
@@ -146,10 +152,11 @@ struct Worker::State {
     finish_draining();
   }
 
-  void take_view(api::ViewPtr view) {
+  // Makes the view current. Unlike set_view(), it does not react to what has changed.
+  void install_view(api::ViewPtr view) {
     access_guards.set_ownership(view->ownership, view->cache_valid_since);
     context.view = std::move(view);
-    context.take_self_address();
+    context.update_self_address();
   }
 
   void set_view(api::ViewPtr view) {
@@ -174,9 +181,9 @@ struct Worker::State {
     // senders can try the members that are still serving.
     if (view->gives_way && !view->has_joined) context.owner_until = {};
     const api::ViewPtr before = context.view;
-    take_view(std::move(view));
+    install_view(std::move(view));
     upstream_heads.release_views();
-    if (new_routes) context.take_routes();
+    if (new_routes) context.compile_routes();
     if (app_moved) relay.leave_app();  // requests in flight finish at the app's old address
     // If this node's address has changed, HTTP connections to a remote app are replaced, because they are
     // bound to the old address. TChannel connections to the app stay open, because the app may send its own
@@ -185,14 +192,14 @@ struct Worker::State {
     connections.on_view();
     relay.on_view();
     for (Http2Server* server : peers.snapshot()) server->on_view();
-    load.forget_absent(*context.view);
+    load.forget_departed_members(*context.view);
     if (ring_moved || handovers_changed || may_stand_in) context.ring_waiters.wake();
     if (keys_moved || handovers_changed) access_guards.ring_changed();
     for (const auto& feature : features)
       feature->on_view({*before, ring_moved, keys_moved || handovers_changed});
     // A leaving node delays end_moved(), so that clients that reconnect are not routed back to this node.
     if (keys_moved && context.view->drain.state == api::DrainState::announcing)
-      after_announcement.after(limits::announced_time);
+      end_moved_timer.after(limits::announced_time);
     else if (keys_moved)
       end_moved();
     restart_queue.on_view(keys_moved || handovers_changed);
@@ -213,12 +220,12 @@ struct Worker::State {
     for (const auto& server : http2_clients) server->drain();
     for (const auto& server : peers) server->drain();
     relay.drain();
-    end_open_ended(&OpenEndedStage::depart);
+    end_open_ended(&OpenEndedStage::end_for_drain);
     finish_draining();
   }
 
   // Whether the key is on this node because it is pinned here or hosted here as an actor.
-  [[nodiscard]] bool holds(std::string_view key) const {
+  [[nodiscard]] bool is_pinned_or_hosted_here(std::string_view key) const {
     const ownership::Place place = place_of(context, key);
     if (place.member.address != context.self_address) return false;
     return place.rule == ownership::Place::Rule::host ||
@@ -236,7 +243,7 @@ struct Worker::State {
   }
 
   // Gracefully closes plaintext connections with other members if the security settings now forbid them.
-  void end_plain() {
+  void close_forbidden_plaintext() {
     if (!context.security.dials_plain) connections.peers.retire_plain();
     relay.end_plain(context.security);
     for (const auto& server : peers)
@@ -255,7 +262,7 @@ struct Worker::State {
   // Calls on_drained once no connection or request is left. The drain also waits for the links from peers,
   // because a peer needs the last responses and the GOAWAY to know which of its requests were executed.
   void finish_draining() {
-    if (on_drained && clients.empty() && http2_clients.empty() && peers.empty() && proxied.idle() &&
+    if (on_drained && clients.empty() && http2_clients.empty() && peers.empty() && ringpop_server.idle() &&
         detached.idle() && std::ranges::all_of(features, &FeatureWorker::is_idle) && relay.drained())
       std::exchange(on_drained, nullptr)();
   }
@@ -272,18 +279,20 @@ struct Worker::State {
   Load load;
   std::unique_ptr<Adapter> adapter;
   ByType<FeatureWorker> features;  // after `adapter`, because their requests may have the adapter's stages
-  TlsAcceptor peer_acceptor;
-  std::vector<std::unique_ptr<const WebGuard>> guards;  // for the API's and the adapter's listeners
-  std::vector<std::unique_ptr<ApiAccess>> accesses;     // one for each API listener
+  TlsAcceptor peer_tls_acceptor;
+  std::vector<std::unique_ptr<const WebGuard>> web_guards;  // for the API's and the adapter's listeners
+  std::vector<std::unique_ptr<ApiAccess>> api_accesses;     // one for each API listener
   std::vector<std::unique_ptr<net::Acceptor>> acceptors;
   net::Owned<ClientSession> clients;
+  // Incoming HTTP/2 connections from clients and from other members.
   net::Owned<Http2Server> http2_clients, peers;
   // Refers to `clients` and `http2_clients`, so it is destroyed before them.
   ConnectionLimiter limiter{context};
-  RingpopServer proxied;
+  RingpopServer ringpop_server;
   DetachedRequests detached;
   std::function<void()> on_drained;
-  net::Timer after_announcement{context.timers, [this] { end_moved(); }};
+  // Delays end_moved() while this node announces that it is leaving.
+  net::Timer end_moved_timer{context.timers, [this] { end_moved(); }};
 };
 
 Worker::Worker(int index, const config::Config& config, const obs::Metrics& metrics, std::uint64_t seed,
@@ -291,7 +300,7 @@ Worker::Worker(int index, const config::Config& config, const obs::Metrics& metr
     : state_(
           std::make_unique<State>(static_cast<std::size_t>(index), config, metrics, seed, control, shared)) {
   state_->context.client_limits = client_limits;
-  state_->take_view(std::move(first_view));
+  state_->install_view(std::move(first_view));
 }
 
 Worker::~Worker() {
@@ -308,11 +317,11 @@ void Worker::start(const Listeners& listeners, std::unique_ptr<net::Uring> uring
     serve(listener,
           [state](net::Socket socket, const std::string&) { state->relay.accept_client(std::move(socket)); });
   for (const auto& listener : listeners.api) {
-    state->guards.push_back(std::make_unique<const WebGuard>(state->context.config, listener.address(),
-                                                             state->context.view->address));
-    state->accesses.push_back(std::make_unique<ApiAccess>(listener.address()));
-    serve(listener, [state, tls = listener.address().tls, guard = state->guards.back().get(),
-                     access = state->accesses.back().get()](net::Socket socket, std::string remote) {
+    state->web_guards.push_back(std::make_unique<const WebGuard>(state->context.config, listener.address(),
+                                                                 state->context.view->address));
+    state->api_accesses.push_back(std::make_unique<ApiAccess>(listener.address()));
+    serve(listener, [state, tls = listener.address().tls, guard = state->web_guards.back().get(),
+                     access = state->api_accesses.back().get()](net::Socket socket, std::string remote) {
       const auto caller = access->caller(socket.native_handle());
       state->accept(std::move(socket), Client{.address = std::move(remote),
                                               .secured = tls,
@@ -334,9 +343,9 @@ void Worker::start(const Listeners& listeners, std::unique_ptr<net::Uring> uring
                     Client{.listener = Listener::telemetry, .address = std::move(remote), .secured = tls});
     });
   for (const auto& listener : listeners.adapter) {
-    state->guards.push_back(std::make_unique<const WebGuard>(state->context.config, listener.address(),
-                                                             state->context.view->address));
-    serve(listener, [state, tls = listener.address().tls, guard = state->guards.back().get()](
+    state->web_guards.push_back(std::make_unique<const WebGuard>(state->context.config, listener.address(),
+                                                                 state->context.view->address));
+    serve(listener, [state, tls = listener.address().tls, guard = state->web_guards.back().get()](
                         net::Socket socket, std::string remote) {
       state->accept(
           std::move(socket),
@@ -355,20 +364,21 @@ void Worker::set_view(api::ViewPtr view) {
 }
 
 void Worker::adopt_http2(int fd, std::string first_bytes) {
-  adopt(fd, [state = state_.get(), bytes = std::move(first_bytes)](net::Socket socket) {
+  adopt_socket(fd, [state = state_.get(), bytes = std::move(first_bytes)](net::Socket socket) {
     state->serve_http2(state->peers, std::move(socket), std::string_view(bytes));
   });
 }
 
 void Worker::adopt_tchannel(int fd, std::string first_bytes) {
-  adopt(fd, [state = state_.get(), bytes = std::move(first_bytes)](net::Socket socket) {
+  adopt_socket(fd, [state = state_.get(), bytes = std::move(first_bytes)](net::Socket socket) {
     state->relay.accept_peer(std::move(socket), bytes);
   });
 }
 
 void Worker::adopt_tls(int fd, std::string first_bytes, std::string remote) {
-  adopt(fd, [state = state_.get(), bytes = std::move(first_bytes), from = std::move(remote)](
-                net::Socket socket) { state->peer_acceptor.enter(std::move(socket), bytes, from); });
+  adopt_socket(fd,
+               [state = state_.get(), bytes = std::move(first_bytes), from = std::move(remote)](
+                   net::Socket socket) { state->peer_tls_acceptor.enter(std::move(socket), bytes, from); });
 }
 
 void Worker::set_security(Security security) {
@@ -376,49 +386,49 @@ void Worker::set_security(Security security) {
     state->context.security = std::move(security.peers);
     state->context.client_tls = std::move(security.clients);
     state->context.app_token = std::move(security.app_token);
-    for (auto& access : state->accesses) access->set_tokens(security.tokens);
-    state->end_plain();
+    for (auto& access : state->api_accesses) access->set_tokens(security.tokens);
+    state->close_forbidden_plaintext();
   });
 }
 
 // The posted handler owns the descriptor, so that it is closed even if the worker stops before running the
 // handler.
-void Worker::adopt(int fd, std::function<void(net::Socket)> taker) {
-  boost::asio::post(state_->context.io,
-                    [state = state_.get(), owned = run::Descriptor(fd), taker = std::move(taker)]() mutable {
-                      net::Socket socket(state->context.io.get_executor());
-                      boost::system::error_code error;
-                      socket.assign(boost::asio::generic::stream_protocol(AF_INET, 0), owned.get(), error);
-                      if (error) return;
-                      // Makes the kernel end the connection if the member's host has vanished, even while
-                      // responses are in flight. Outgoing connections have the same setting.
-                      net::set_silent_peer_timeout(owned.release());
-                      socket.non_blocking(true, error);
-                      if (!error) taker(std::move(socket));
-                    });
+void Worker::adopt_socket(int fd, std::function<void(net::Socket)> on_socket) {
+  boost::asio::post(state_->context.io, [state = state_.get(), owned = run::Descriptor(fd),
+                                         on_socket = std::move(on_socket)]() mutable {
+    net::Socket socket(state->context.io.get_executor());
+    boost::system::error_code error;
+    socket.assign(boost::asio::generic::stream_protocol(AF_INET, 0), owned.get(), error);
+    if (error) return;
+    // Makes the kernel end the connection if the member's host has vanished, even while
+    // responses are in flight. Outgoing connections have the same setting.
+    net::set_silent_peer_timeout(owned.release());
+    socket.non_blocking(true, error);
+    if (!error) on_socket(std::move(socket));
+  });
 }
 
-void Worker::relay(net::TunnelUpdate news) {
-  boost::asio::post(state_->context.io, [state = state_.get(), news = std::move(news)]() mutable {
-    state->relay.take(std::move(news));
+void Worker::pass_tunnel_update(net::TunnelUpdate update) {
+  boost::asio::post(state_->context.io, [state = state_.get(), update = std::move(update)]() mutable {
+    state->relay.take(std::move(update));
   });
 }
 
 void Worker::add_stats(std::shared_ptr<api::Stats> sum, std::function<void()> next) {
   boost::asio::post(state_->context.io, [state = state_.get(), sum = std::move(sum), next = std::move(next)] {
     state->load.add_to(*sum, Clock::now());
-    if (sum->inquiry) sum->inquiry->is_held = state->holds(sum->inquiry->key);
+    if (sum->inquiry) sum->inquiry->is_held = state->is_pinned_or_hosted_here(sum->inquiry->key);
     next();
   });
 }
 
-void Worker::after_all(std::function<void()> next) {
+void Worker::after_pending_work(std::function<void()> next) {
   boost::asio::post(state_->context.io, std::move(next));
 }
 
 void Worker::serve_proxied(net::ProxiedRequest request) {
   boost::asio::post(state_->context.io, [state = state_.get(), request = std::move(request)]() mutable {
-    state->proxied.serve(std::move(request));
+    state->ringpop_server.serve(std::move(request));
   });
 }
 

@@ -2,6 +2,9 @@
 // from the control thread, and forwards requests. Workers share nothing except `Shared`. Each new View (a
 // snapshot of the ring and its members) is posted to the worker. Only the worker writes its own counters,
 // although other threads read them.
+//
+// A slot is one of the app.max_concurrency requests that the app may handle at a time. The adapter serves the
+// API of another runtime, so that apps written for it can use keys.
 #pragma once
 
 #include <functional>
@@ -43,9 +46,9 @@ struct Shared {
 
   std::shared_ptr<AppSlots> slots;  // null without app.max_concurrency
   // Tracks how many connections the app can handle.
-  std::shared_ptr<AppCapacity> room;
+  std::shared_ptr<AppCapacity> app_capacity;
   keys::KeyService key_service;
-  Declarations declarations;
+  Declarations declarations;  // the endpoints and headers of all features
   ByType<FeatureNode> features;
   std::optional<keys::StoreThreads> store;  // nullopt without state.store
   trace::SpanQueue* spans = nullptr;        // null: no traces are sent
@@ -84,11 +87,11 @@ class Worker {
   };
   void set_security(Security);
   // Passes an update about a tunnel to this worker's TChannel relay.
-  void relay(net::TunnelUpdate);
+  void pass_tunnel_update(net::TunnelUpdate);
   // Serves a request that a ringpop-node member has forwarded.
   void serve_proxied(net::ProxiedRequest);
   // Calls `next` on this worker's thread, after it has processed everything that was posted earlier.
-  void after_all(std::function<void()> next);
+  void after_pending_work(std::function<void()> next);
   // Adds this worker's statistics to the running total, then calls `next` on this worker's thread.
   void add_stats(std::shared_ptr<api::Stats>, std::function<void()> next);
   // Stops accepting, lets in-flight requests finish, then calls `done` on this worker's thread.
@@ -97,10 +100,11 @@ class Worker {
   // is set. The client is told why if the protocol allows it.
   void cut(bool all);
   void end_moved();  // closes the tunnels and streams of keys that have moved to another member
-  void stop();
+  void stop();       // stops the thread and joins it
 
  private:
-  void adopt(int fd, std::function<void(net::Socket)> taker);
+  // Wraps `fd` in a socket, and passes it to `on_socket` on the worker's thread.
+  void adopt_socket(int fd, std::function<void(net::Socket)> on_socket);
   struct State;
   std::unique_ptr<State> state_;
 };

@@ -12,7 +12,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 NIGHTLY_PARTS = 12
 BUILD = "CMake scripts/cmake/ tests/CMakeLists.txt "  # for the groups that have programs of their own
 # Each of these modules reaches from the API through the workers and the threads of the keys to the store.
-FEATURES = "daemon/ownership/ daemon/messages/ daemon/streams/ daemon/sockets/ "
+FEATURES = "daemon/ownership/ " + "".join(f"daemon/{file.parent.name}/ " for file in sorted(ROOT.glob("daemon/*/feature.cpp")))
 
 
 class Group(NamedTuple):

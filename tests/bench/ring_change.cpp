@@ -1,13 +1,14 @@
-// What a change of the ring costs a node with 250,000 keys, and for how long it can block a request for a key.
-// The functions measured are the daemon's own, called as it calls them.
+// What a change of the ring costs a node with 250,000 keys, and for how long it can block a request for a
+// key. The functions measured are the daemon's own, called as it calls them.
 //
 //   bench_ring_change      prints one line of JSON for each kind of key, change of the ring and step
 //
-// `longest_lock_us` is the longest time for which one lock was held, and `total_ms` is the time of the whole step.
-// Both are CPU time of the thread, so preemption does not count. No time makes the program fail.
+// `longest_lock_us` is the longest time for which one lock was held, and `total_ms` is the time of the whole
+// step. Both are CPU time of the thread, so preemption does not count. No time makes the program fail.
 //
-// The linker redirects the daemon's calls of pthread_mutex_lock and pthread_mutex_unlock to this file (--wrap).
-// Reading the clock for each lock is slow, so the total comes from a second run that does not time the locks.
+// The linker redirects the daemon's calls of pthread_mutex_lock and pthread_mutex_unlock to this file
+// (--wrap). Reading the clock for each lock is slow, so the total comes from a second run that does not time
+// the locks.
 #include <pthread.h>
 
 #include <algorithm>
@@ -106,7 +107,7 @@ void add_actors(Node& node) {
   for (const std::string& key : key_names(key_count)) {
     const std::size_t shard = node.service.shard_of(ring::fingerprint32(key));
     node.service.in_shard(shard, [&](keys::Table&) {
-      if (node.actors[shard].enter(key, 0, 0, type, Clock::now()) != dapr::Actors::Verdict::goes)
+      if (node.actors[shard].enter(key, 0, 0, type, Clock::now()) != dapr::Actors::Verdict::admitted)
         throw std::runtime_error("the actor " + key + " was refused");
       node.actors[shard].leave(key, 0, 200, Clock::now());
     });

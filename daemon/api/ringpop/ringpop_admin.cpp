@@ -43,7 +43,7 @@ RingpopAnswer tool_answer(bool ok, const PlainJson& json) {
   return {ok, dump(json)};
 }
 
-RingpopAnswer lookup(std::string_view body, const View& view) {
+RingpopAnswer answer_lookup(std::string_view body, const View& view) {
   const auto request = parse_json<PlainJson>(body);
   if (!request.contains("key") || !request["key"].is_string())
     return refused("ringside.bad-request", "the body must be {\"key\": \"...\"}");
@@ -77,7 +77,7 @@ double percentile(const std::vector<double>& sorted, double share) {
 }
 
 // Ringpop's histogram of recent gossip periods, in milliseconds as in ringpop-node (ringpop-go: nanoseconds).
-PlainJson timing(std::span<const Duration> periods) {
+PlainJson timing_histogram_json(std::span<const Duration> periods) {
   if (periods.empty()) return PlainJson::object();
   std::vector<double> times;
   for (const Duration time : periods) times.push_back(static_cast<double>(time.count()) / 1e6);
@@ -120,7 +120,7 @@ RingpopAnswer stats(const View& view, const RingpopStats& stats) {
          {{"rss", stats.rss_bytes}, {"heapTotal", stats.heap_bytes}, {"heapUsed", stats.heap_used_bytes}}},
         {"pid", view.pid}}},
       {"protocol",
-       {{"timing", timing(stats.period_times)},
+       {{"timing", timing_histogram_json(stats.period_times)},
         {"protocolRate", stats.period.count()},
         {"clientRate", per_second(stats.calls_sent)},
         {"serverRate", per_second(stats.calls_received)},
@@ -177,7 +177,7 @@ std::optional<RingpopAnswer> answer_ringpop_admin(std::string_view endpoint, std
                                                   const View& view,
                                                   const std::function<RingpopStats()>& node) {
   if (endpoint == "/health") return RingpopAnswer{true, "\"ok\""};
-  if (endpoint == "/admin/lookup") return lookup(body, view);
+  if (endpoint == "/admin/lookup") return answer_lookup(body, view);
   if (endpoint == "/admin/stats") return stats(view, node());
   return std::nullopt;
 }
@@ -247,10 +247,10 @@ RingpopAnswer get_settings(std::string_view body, const RunningSettings& running
   all["maxInflightRequests"] = running.config.forward.in_flight;
   const auto wanted = parse_json<PlainJson>(body);
   if (!wanted.is_array()) return tool_answer(true, all);
-  PlainJson some = PlainJson::object();
+  PlainJson selected = PlainJson::object();
   for (const auto& [name, value] : all.items())
-    if (std::find(wanted.begin(), wanted.end(), PlainJson(name)) != wanted.end()) some[name] = value;
-  return tool_answer(true, some);
+    if (std::find(wanted.begin(), wanted.end(), PlainJson(name)) != wanted.end()) selected[name] = value;
+  return tool_answer(true, selected);
 }
 
 Result<SettingsChange, std::string> read_settings_change(std::string_view body) {
@@ -258,7 +258,7 @@ Result<SettingsChange, std::string> read_settings_change(std::string_view body) 
   if (!wanted.is_object()) return std::string("the body must be an object of settings");
   SettingsChange change;
   for (const auto& [name, value] : wanted.items())
-    if (auto wrong = read_setting(name, value, change); !wrong.empty()) return wrong;
+    if (auto error_text = read_setting(name, value, change); !error_text.empty()) return error_text;
   return change;
 }
 

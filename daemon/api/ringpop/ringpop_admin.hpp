@@ -71,9 +71,13 @@ std::optional<RingpopCommand> ringpop_command(std::string_view endpoint);
 
 // The functions below build the responses to commands. They use JSON even where ringpop-node sends bare text.
 [[nodiscard]] RingpopAnswer done(std::string_view status);  // {"status":"ok"}
+// An error response.
 [[nodiscard]] RingpopAnswer refused(std::string_view type, std::string_view message);
+// The response to gossip_tick, which runs one gossip period. `checksum` is the membership checksum.
 [[nodiscard]] RingpopAnswer ticked(std::uint32_t checksum);
+// The response to reap, with the number of faulty members that were removed.
 [[nodiscard]] RingpopAnswer reaped(std::size_t members);
+// The response to heal, which tries to merge a partitioned cluster.
 [[nodiscard]] RingpopAnswer healed(std::span<const std::string> targets, std::string_view error);
 // The path in the body of /admin/reload; nullopt if there is none.
 [[nodiscard]] std::optional<std::string> reload_file(std::string_view body);

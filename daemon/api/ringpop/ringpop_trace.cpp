@@ -19,14 +19,14 @@ constexpr const char* default_target = "/trace/membership.checksum.update";
 // Converts "host-port" and "host_port" to "hostPort".
 std::string camel_case(const std::string& key) {
   std::string out;
-  bool raise = false;
+  bool capitalize_next = false;
   for (const char c : key) {
     if (c == '-' || c == '_') {
-      raise = true;
+      capitalize_next = true;
       continue;
     }
-    out += raise ? static_cast<char>(std::toupper(static_cast<unsigned char>(c))) : c;
-    raise = false;
+    out += capitalize_next ? static_cast<char>(std::toupper(static_cast<unsigned char>(c))) : c;
+    capitalize_next = false;
   }
   return out;
 }
@@ -38,7 +38,7 @@ PlainJson with_camel_case(const PlainJson& object) {
   return out;
 }
 
-ErrorText invalid(std::string_view option, std::string_view reason) {
+ErrorText invalid_option_error(std::string_view option, std::string_view reason) {
   return "`" + std::string(option) + "` option is invalid because " + std::string(reason);
 }
 
@@ -46,58 +46,67 @@ ErrorText invalid(std::string_view option, std::string_view reason) {
 ErrorText read_text(const PlainJson& sink, const char* key, const char* otherwise, std::string& out) {
   out = otherwise;
   if (!sink.contains(key)) return "";
-  if (!sink[key].is_string()) return invalid(key, "it is not a string");
+  if (!sink[key].is_string()) return invalid_option_error(key, "it is not a string");
   out = sink[key].get<std::string>();
-  return out.empty() || out.size() > limits::trace_text_bytes ? invalid(key, "it is empty or too long") : "";
+  return out.empty() || out.size() > limits::trace_text_bytes
+             ? invalid_option_error(key, "it is empty or too long")
+             : "";
 }
 
 ErrorText read_log_sink(const PlainJson& json, TraceSink& out) {
   std::string level;
-  if (auto wrong = read_text(json, "message", default_target, out.message); !wrong.empty()) return wrong;
-  if (auto wrong = read_text(json, "level", "info", level); !wrong.empty()) return wrong;
+  if (auto error_text = read_text(json, "message", default_target, out.message); !error_text.empty())
+    return error_text;
+  if (auto error_text = read_text(json, "level", "info", level); !error_text.empty()) return error_text;
   const auto found = obs::parse_level(level);
-  if (!found) return invalid("level", "it is not trace, debug, info, warn or error");
+  if (!found) return invalid_option_error("level", "it is not trace, debug, info, warn or error");
   out.level = *found;
   return "";
 }
 
 ErrorText read_tchannel_sink(const PlainJson& json, TraceSink& out) {
-  if (auto wrong = read_text(json, "hostPort", "", out.address); !wrong.empty()) return wrong;
-  if (auto wrong = read_text(json, "serviceName", "ringpop", out.service); !wrong.empty()) return wrong;
-  if (auto wrong = read_text(json, "endpoint", default_target, out.endpoint); !wrong.empty()) return wrong;
+  if (auto error_text = read_text(json, "hostPort", "", out.address); !error_text.empty()) return error_text;
+  if (auto error_text = read_text(json, "serviceName", "ringpop", out.service); !error_text.empty())
+    return error_text;
+  if (auto error_text = read_text(json, "endpoint", default_target, out.endpoint); !error_text.empty())
+    return error_text;
   const auto address = parse_address(out.address);
-  if (!address || address->is_unix() || address->port == 0) return invalid("hostPort", "it is not host:port");
+  if (!address || address->is_unix() || address->port == 0)
+    return invalid_option_error("hostPort", "it is not host:port");
   return "";
 }
 
 ErrorText read_sink(const PlainJson& json, TraceSink& out) {
-  if (!json.contains("sink") || !json["sink"].is_object()) return invalid("sink", "it is missing");
+  if (!json.contains("sink") || !json["sink"].is_object())
+    return invalid_option_error("sink", "it is missing");
   const PlainJson& sink = json["sink"];
   std::string type;
-  if (auto wrong = read_text(sink, "type", "", type); !wrong.empty()) return wrong;
+  if (auto error_text = read_text(sink, "type", "", type); !error_text.empty()) return error_text;
   if (type == "log") return read_log_sink(sink, out);
   out.kind = TraceSink::Kind::tchannel;
-  return type == "tchannel" ? read_tchannel_sink(sink, out) : invalid("sink", "its type is unknown");
+  return type == "tchannel" ? read_tchannel_sink(sink, out)
+                            : invalid_option_error("sink", "its type is unknown");
 }
 
 ErrorText read_event(std::string_view body, PlainJson& out) {
-  if (const auto fault = read_json(body, out)) return invalid("opts", *fault);
-  if (!out.is_object()) return invalid("opts", "is missing");
+  if (const auto fault = read_json(body, out)) return invalid_option_error("opts", *fault);
+  if (!out.is_object()) return invalid_option_error("opts", "is missing");
   out = with_camel_case(out);
-  return out.contains("event") && out["event"] == event_name ? "" : invalid("event", "it is unknown");
+  return out.contains("event") && out["event"] == event_name ? ""
+                                                             : invalid_option_error("event", "it is unknown");
 }
 
 ErrorText read_expiry(const PlainJson& json, WallTime now, WallTime& until) {
-  const bool in = json.contains("expiresIn");
-  const char* key = in ? "expiresIn" : "expiresAt";
-  if (in == json.contains("expiresAt"))
-    return invalid("expires", "must specify exactly one of expiresAt, expiresIn");
-  if (!json[key].is_number_unsigned()) return invalid(key, "it is not a number of milliseconds");
+  const bool is_relative = json.contains("expiresIn");
+  const char* key = is_relative ? "expiresIn" : "expiresAt";
+  if (is_relative == json.contains("expiresAt"))
+    return invalid_option_error("expires", "must specify exactly one of expiresAt, expiresIn");
+  if (!json[key].is_number_unsigned()) return invalid_option_error(key, "it is not a number of milliseconds");
   constexpr auto longest = static_cast<std::uint64_t>(Millis(limits::trace_time).count());
   const auto now_ms = static_cast<std::uint64_t>(now.time_since_epoch().count());
   const auto given = json[key].get<std::uint64_t>();
-  const std::uint64_t left = in ? given : given - std::min(given, now_ms);
-  if (left > longest) return invalid(key, "it is more than 24 hours away");
+  const std::uint64_t left = is_relative ? given : given - std::min(given, now_ms);
+  if (left > longest) return invalid_option_error(key, "it is more than 24 hours away");
   until = now + Millis(static_cast<std::int64_t>(left));
   return "";
 }
@@ -105,19 +114,19 @@ ErrorText read_expiry(const PlainJson& json, WallTime now, WallTime& until) {
 }  // namespace
 
 Result<TraceRequest, std::string> read_trace_request(std::string_view body, WallTime now) {
-  TraceRequest order;
+  TraceRequest request;
   PlainJson json;
-  if (auto wrong = read_event(body, json); !wrong.empty()) return wrong;
-  if (auto wrong = read_expiry(json, now, order.until); !wrong.empty()) return wrong;
-  if (auto wrong = read_sink(json, order.sink); !wrong.empty()) return wrong;
-  return order;
+  if (auto error_text = read_event(body, json); !error_text.empty()) return error_text;
+  if (auto error_text = read_expiry(json, now, request.until); !error_text.empty()) return error_text;
+  if (auto error_text = read_sink(json, request.sink); !error_text.empty()) return error_text;
+  return request;
 }
 
 Result<TraceSink, std::string> read_trace_sink(std::string_view body) {
   TraceSink sink;
   PlainJson json;
-  if (auto wrong = read_event(body, json); !wrong.empty()) return wrong;
-  if (auto wrong = read_sink(json, sink); !wrong.empty()) return wrong;
+  if (auto error_text = read_event(body, json); !error_text.empty()) return error_text;
+  if (auto error_text = read_sink(json, sink); !error_text.empty()) return error_text;
   return sink;
 }
 

@@ -94,20 +94,22 @@ class AppHealth {
 
  private:
   [[nodiscard]] bool has_health_path() const { return !settings_.health.path.empty(); }
-  void enter(api::AppState, Now, std::string why);
+  void enter_state(api::AppState, Now, std::string why);
   // Records the app's activity. Data from the app can count as a passed probe.
-  void notice(Now, const AppActivity&);
-  [[nodiscard]] ProbeKind next_kind(Now) const;
+  void record_activity(Now, const AppActivity&);
+  [[nodiscard]] ProbeKind next_probe_kind(Now) const;
   [[nodiscard]] bool may_be_working() const;
   [[nodiscard]] bool is_healthy_despite_late_probe() const;
+  // These three return whether app() changed.
   [[nodiscard]] bool on_failure(Now, std::string why);
-  [[nodiscard]] bool on_late(Now);
-  [[nodiscard]] bool end_grace(Now);
+  [[nodiscard]] bool on_probe_overdue(Now);
+  [[nodiscard]] bool end_grace_if_due(Now);
 
   config::AppSettings settings_;
   api::AppView app_;
-  int failed_ = 0, passed_ = 0;  // consecutive failed and passed probes
-  bool refuses_ = false;  // a probe found nothing listening, and the app has not finished loading since
+  int failures_in_row_ = 0, passes_in_row_ = 0;  // consecutive failed and passed probes
+  bool is_not_listening_ =
+      false;  // a probe found nothing listening, and the app has not finished loading since
   Instant first_failure_{};
 
   struct {
@@ -127,7 +129,7 @@ class AppHealth {
   AppActivity last_activity_;              // the app's activity at the last check
   Instant heard_at_{};                     // when the app last responded, to a request or a probe
   std::uint64_t timeouts_when_heard_ = 0;  // the value of AppActivity::timeouts at heard_at_
-  bool serves_several_ = false;            // the app is known to serve several connections at once
+  bool serves_concurrently_ = false;       // the app is known to serve several connections at once
   // How many probes have tested whether the app serves several connections at once.
   int concurrency_probes_ = 0;
 };

@@ -24,7 +24,7 @@ using api::AppState;
 using config::AppProtocol;
 using obs::Level;
 
-std::string http_question(const config::AppSettings& settings, const security::AppTokenPtr& token) {
+std::string http_probe_request(const config::AppSettings& settings, const security::AppTokenPtr& token) {
   const auto& health = settings.health;
   return "GET " + (health.path.empty() ? "/" : health.path) +
          " HTTP/1.1\r\nHost: " + std::string(http::Origin(settings.origin).authority) +
@@ -35,7 +35,7 @@ std::string http_question(const config::AppSettings& settings, const security::A
 }
 
 // Returns a reader that succeeds if the first frame has this type. `type_at`: the type's offset in the frame.
-OneShotRequest::Reader first_frame(std::size_t type_at, char type, const char* protocol) {
+OneShotRequest::Reader first_frame_reader(std::size_t type_at, char type, const char* protocol) {
   return [=](std::string_view bytes, bool) -> std::optional<OneShotRequest::Answer> {
     if (bytes.size() <= type_at) return std::nullopt;
     if (bytes[type_at] == type) return OneShotRequest::Answer{};
@@ -43,27 +43,27 @@ OneShotRequest::Reader first_frame(std::size_t type_at, char type, const char* p
   };
 }
 
-std::string tchannel_question() {
+std::string tchannel_probe_request() {
   std::string bytes;
   tchannel::write_init(bytes, tchannel::FrameType::init_req, 1,
                        net::make_init({std::string(net::nowhere), "ringside", RINGSIDE_VERSION, 0}));
   return bytes;
 }
 
-OneShotRequest::Question question_for(const config::AppSettings& settings,
-                                      const security::AppTokenPtr& token) {
+OneShotRequest::Question probe_request_for(const config::AppSettings& settings,
+                                           const security::AppTokenPtr& token) {
   constexpr std::size_t h2_type_at = 3, tchannel_type_at = 2;
   constexpr char h2_settings = 4;
   switch (settings.protocol) {
     case AppProtocol::http1:
-      return {.bytes = http_question(settings, token), .read = http_answer(limits::app_refusal_bytes)};
+      return {.bytes = http_probe_request(settings, token), .read = http_answer(limits::app_refusal_bytes)};
     case AppProtocol::h2c:
       return {.bytes = std::string("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0", 33),
-              .read = first_frame(h2_type_at, h2_settings, "HTTP/2")};
+              .read = first_frame_reader(h2_type_at, h2_settings, "HTTP/2")};
     case AppProtocol::tchannel:
-      return {.bytes = tchannel_question(),
-              .read = first_frame(tchannel_type_at, static_cast<char>(tchannel::FrameType::init_res),
-                                  "TChannel")};
+      return {.bytes = tchannel_probe_request(),
+              .read = first_frame_reader(tchannel_type_at, static_cast<char>(tchannel::FrameType::init_res),
+                                         "TChannel")};
   }
   return {};
 }
@@ -99,28 +99,29 @@ class AppProbe {
            const config::AppSettings& settings, ProbeKind kind, const security::AppTokenPtr& token,
            OnDone on_done)
       : io_(io), timers_(timers), settings_(settings), on_done_(std::move(on_done)) {
-    if (kind != ProbeKind::connection) question_ = question_for(settings, token);
+    if (kind != ProbeKind::connection) question_ = probe_request_for(settings, token);
     question_.at = std::move(app);
     question_.connect_timeout = settings.connect_timeout;
     question_.timeout = limits::app_answer_time;
     if (passes_when_closed()) question_.half_close_after = limits::app_half_close_time;
     if (kind != ProbeKind::answer_with_idle_connection) {
-      ask();
+      send_request();
       return;
     }
-    beside_.emplace(io, timers, question_.at, settings.connect_timeout, [this](Result<net::Socket> socket) {
-      if (!socket)
-        return on_answer(
-            {.error = socket.error().message(), .nobody_listens = net::nobody_listens(socket.error())});
-      silent_.emplace(std::move(*socket));
-      silence_.after(limits::app_silence_time);
-      ask();
-    });
+    idle_connector_.emplace(
+        io, timers, question_.at, settings.connect_timeout, [this](Result<net::Socket> socket) {
+          if (!socket)
+            return on_answer(
+                {.error = socket.error().message(), .nobody_listens = net::nobody_listens(socket.error())});
+          idle_socket_.emplace(std::move(*socket));
+          idle_close_timer_.after(limits::app_silence_time);
+          send_request();
+        });
   }
 
  private:
-  void ask() {
-    ask_.emplace(io_, timers_, std::move(question_), std::bind_front(&AppProbe::on_answer, this));
+  void send_request() {
+    request_.emplace(io_, timers_, std::move(question_), std::bind_front(&AppProbe::on_answer, this));
   }
 
   // Whether a connection that the app closes without a response counts as success. Some healthy apps never
@@ -131,25 +132,25 @@ class AppProbe {
 
   void on_answer(OneShotRequest::Answer answer) {
     using Result = ProbeOutcome::Result;
-    ProbeOutcome probed{
-        .result = Result::passed, .serves_several = silent_.has_value(), .at = std::move(answer.at)};
+    ProbeOutcome outcome{
+        .result = Result::passed, .serves_several = idle_socket_.has_value(), .at = std::move(answer.at)};
     const std::string& path = settings_.health.path;
     if (!answer.error.empty() && !(answer.hung_up && passes_when_closed())) {
-      probed.result = answer.nobody_listens ? Result::refused : Result::failed;
-      probed.why = std::move(answer.error);
+      outcome.result = answer.nobody_listens ? Result::refused : Result::failed;
+      outcome.why = std::move(answer.error);
     } else if (!path.empty() && (answer.status < 200 || answer.status >= 400)) {
-      probed.result = Result::failed;
-      probed.why = "GET " + path + " returned " + std::to_string(answer.status) +
-                   (answer.start.empty() ? "" : ": " + in_one_line(std::move(answer.start)));
+      outcome.result = Result::failed;
+      outcome.why = "GET " + path + " returned " + std::to_string(answer.status) +
+                    (answer.start.empty() ? "" : ": " + in_one_line(std::move(answer.start)));
       if (const auto hint = http::internal_request_hint(answer.status); !hint.empty())
-        probed.why.append("; ").append(hint);
+        outcome.why.append("; ").append(hint);
     } else if (answer.status == 503) {
-      probed.result = Result::unavailable;
-      probed.why =
+      outcome.result = Result::unavailable;
+      outcome.why =
           "GET / returned 503, so the app seems to be starting up; if it is not, set app.health.path";
     }
-    silent_.reset();
-    on_done_(std::move(probed));
+    idle_socket_.reset();
+    on_done_(std::move(outcome));
   }
 
   boost::asio::io_context& io_;
@@ -157,17 +158,18 @@ class AppProbe {
   const config::AppSettings settings_;
   OneShotRequest::Question question_;
   OnDone on_done_;
-  // Opens the idle connection `silent_`. An app that responds meanwhile serves several connections at once.
-  std::optional<net::Connector> beside_;
-  std::optional<net::Socket> silent_;
+  // Opens the idle connection `idle_socket_`. An app that responds meanwhile serves several connections at
+  // once.
+  std::optional<net::Connector> idle_connector_;
+  std::optional<net::Socket> idle_socket_;
   // Closes the idle connection after a delay, so that an app serving one connection at a time can respond.
-  net::Timer silence_{timers_, [this] { silent_.reset(); }};
-  std::optional<OneShotRequest> ask_;
+  net::Timer idle_close_timer_{timers_, [this] { idle_socket_.reset(); }};
+  std::optional<OneShotRequest> request_;
 };
 
 AppWatch::AppWatch(boost::asio::io_context& io, const config::AppSettings& settings, obs::Metrics& metrics,
                    std::function<void()> changed)
-    : io_(io), metrics_(metrics), changed_(std::move(changed)), health_(settings, net::now()) {
+    : io_(io), metrics_(metrics), on_change_(std::move(changed)), health_(settings, net::now()) {
   host_.follow(address_of(settings));
 }
 
@@ -182,7 +184,7 @@ void AppWatch::move(const config::AppSettings& to) {
   watched_since_ = Clock::now();
   const AppState before = app().state;
   health_.move(to, net::now());
-  note(before);
+  report_state_change(before);
   advance();
 }
 
@@ -193,31 +195,31 @@ void AppWatch::check() {
 
 void AppWatch::advance() {
   const AppState before = app().state;
-  if (health_.on_time(net::now(), current_activity())) note(before);
+  if (health_.on_time(net::now(), current_activity())) report_state_change(before);
   if (const auto kind =
           health_.take_probe(net::now(), current_activity()))  // the new probe cancels any old one
     probe_ = std::make_unique<AppProbe>(io_, timers_, host_.addresses(), settings(), *kind, token_,
                                         std::bind_front(&AppWatch::on_probe, this));
-  const auto counted = std::exchange(counted_, health_.tally());
-  metrics_.control.app_probes_passed.add(counted_.passed - counted.passed);
-  metrics_.control.app_probes_failed.add(counted_.failed - counted.failed);
+  const auto previous_tally = std::exchange(exported_tally_, health_.tally());
+  metrics_.control.app_probes_passed.add(exported_tally_.passed - previous_tally.passed);
+  metrics_.control.app_probes_failed.add(exported_tally_.failed - previous_tally.failed);
   timer_.at(health_.next_deadline());
 }
 
 AppActivity AppWatch::current_activity() const {
-  AppActivity all{.is_only_owner = is_only_owner_};
-  all.heard = metrics_.sum(&obs::WorkerMetrics::app_reads);
-  all.timeouts = metrics_.sum(&obs::WorkerMetrics::app_timeouts);
-  all.open = metrics_.sum(&obs::WorkerMetrics::app_open);
-  all.slots = metrics_.sum(&obs::WorkerMetrics::at_app);
+  AppActivity activity{.is_only_owner = is_only_owner_};
+  activity.heard = metrics_.sum(&obs::WorkerMetrics::app_reads);
+  activity.timeouts = metrics_.sum(&obs::WorkerMetrics::app_timeouts);
+  activity.open = metrics_.sum(&obs::WorkerMetrics::app_open);
+  activity.slots = metrics_.sum(&obs::WorkerMetrics::at_app);
   const auto& at = host_.addresses();
-  if (probe_ && all.open > 0 && !at.empty() && !at.front().is_unix())
-    all.untaken = net::all_connections_stalled(at.front().port);
-  return all;
+  if (probe_ && activity.open > 0 && !at.empty() && !at.front().is_unix())
+    activity.untaken = net::all_connections_stalled(at.front().port);
+  return activity;
 }
 
 // Returns an id of the app's process, derived from its listening socket; empty if the app is not on loopback.
-// A changed id means that the app has restarted. note() copies the id to process_ and life_.
+// A changed id means that the app has restarted. report_state_change() copies the id to process_ and life_.
 std::string AppWatch::find_process_id() const {
   const auto& at = host_.addresses();
   if (at.empty() || at.front().is_unix() || !at.front().is_loopback()) return {};
@@ -228,32 +230,32 @@ std::string AppWatch::find_process_id() const {
   return hex(ring::fingerprint32(boot + std::to_string(listener)), 8);
 }
 
-void AppWatch::on_probe(ProbeOutcome probed) {
-  finished_ = std::move(probe_);
-  if (host_.addresses().empty()) probed.why = host_.trouble();
-  bool moved = false;
-  if (probed.result == ProbeOutcome::Result::passed || probed.result == ProbeOutcome::Result::unavailable) {
-    moved = host_.put_first(probed.at);
+void AppWatch::on_probe(ProbeOutcome outcome) {
+  finished_probe_ = std::move(probe_);
+  if (host_.addresses().empty()) outcome.why = host_.trouble();
+  bool has_reordered_addresses = false;
+  if (outcome.result == ProbeOutcome::Result::passed || outcome.result == ProbeOutcome::Result::unavailable) {
+    has_reordered_addresses = host_.put_first(outcome.at);
   } else {
-    host_.put_last(probed.at);
+    host_.put_last(outcome.at);
     host_.refresh_soon();
   }
   const AppState before = app().state;
-  if (before == AppState::starting && probed.result == ProbeOutcome::Result::refused)
+  if (before == AppState::starting && outcome.result == ProbeOutcome::Result::refused)
     look_for_other_ports();
   else
     port_advice_.clear();
-  if (!port_advice_.empty()) probed.why = port_advice_;
-  if (health_.on_probe(net::now(), current_activity(), std::move(probed)))
-    note(before);
-  else if (moved)
-    changed_();
+  if (!port_advice_.empty()) outcome.why = port_advice_;
+  if (health_.on_probe(net::now(), current_activity(), std::move(outcome)))
+    report_state_change(before);
+  else if (has_reordered_addresses)
+    on_change_();
   // The log level rises over time.
-  if (app().state == AppState::starting && !app().reason.empty()) log_cause();
+  if (app().state == AppState::starting && !app().reason.empty()) log_why_not_up();
   advance();
 }
 
-void AppWatch::note(AppState before) {
+void AppWatch::report_state_change(AppState before) {
   const AppState state = app().state;
   metrics_.control.app_up.set(state == AppState::up ? 1 : 0);
   if (state == AppState::up && before != AppState::up) {
@@ -279,17 +281,17 @@ void AppWatch::note(AppState before) {
               {"meaning", may_own_keys() ? "this member keeps its keys anyway (app.health.required: false)"
                                          : "its keys move to other members until it is back"}});
   } else if (state == before && state != AppState::up) {
-    log_cause();
+    log_why_not_up();
   }
-  changed_();
+  on_change_();
 }
 
 // Logs why the app is not up, once per cause and log level. It is not a warning while the app is just
 // starting.
-void AppWatch::log_cause() {
+void AppWatch::log_why_not_up() {
   const bool warns = app().state != AppState::starting || !port_advice_.empty() ||
                      Clock::now() - watched_since_ >= limits::start_max_wait;
-  if (std::exchange(warns_, warns) != warns) logged_causes_.clear();
+  if (std::exchange(logs_as_warning_, warns) != warns) logged_causes_.clear();
   if (logged_causes_.size() >= limits::app_causes_told || !logged_causes_.insert(app().reason).second) return;
   obs::log(warns ? Level::warn : Level::info, "app_not_up_yet",
            {{"app", settings().address},

@@ -54,32 +54,34 @@ class AppWatch {
   [[nodiscard]] AppActivity current_activity() const;
   void on_probe(ProbeOutcome);
   // Updates the metrics, the log and the ids of the app's run after its state may have changed.
-  void note(api::AppState before);
-  void log_cause();
+  void report_state_change(api::AppState before);
+  void log_why_not_up();
   void look_for_other_ports();
   [[nodiscard]] std::string find_process_id() const;
 
   boost::asio::io_context& io_;
   security::AppTokenPtr token_;
   obs::Metrics& metrics_;
-  std::function<void()> changed_;
+  std::function<void()> on_change_;
   net::Timers timers_{io_};
   net::Timer timer_{timers_, [this] { advance(); }};
-  net::HostWatch host_{io_, timers_, changed_};
+  net::HostWatch host_{io_, timers_, on_change_};
   AppHealth health_;
   bool is_only_owner_ = false;
   std::string life_, process_;
-  std::unique_ptr<AppProbe> probe_, finished_;  // finished_ keeps a probe alive during its own callback
-  AppHealth::Tally counted_;                    // the probe results already added to the metrics
-  std::set<std::string> logged_causes_;         // the logged reasons why the app is not up yet
-  bool warns_ = false;                          // logged_causes_ were logged as warnings
+  std::unique_ptr<AppProbe> probe_,
+      finished_probe_;                   // finished_probe_ keeps a probe alive during its own callback
+  AppHealth::Tally exported_tally_;      // the probe results already added to the metrics
+  std::set<std::string> logged_causes_;  // the logged reasons why the app is not up yet
+  bool logs_as_warning_ = false;         // logged_causes_ were logged as warnings
   Instant watched_since_ = Clock::now();
   Instant next_port_search_{};
   std::set<std::uint16_t> other_ports_;  // where the app of `ringside run` listened at the last search
   std::string port_advice_;              // reported as the cause while that app listens on the wrong port
 };
 
-// Lets an adapter query the app, for example for its actor types. Control thread.
+// Lets an adapter (a layer that offers another sidecar's API) query the app, for example for its actor types.
+// view() returns what it has learned. Control thread.
 class AppObserver {
  public:
   virtual ~AppObserver() = default;

@@ -21,12 +21,12 @@ ProcPath folder_of_process(pid_t pid) {
 }
 
 // Lists a folder in /proc. A process can exit at any moment, so an error just cuts the list short.
-std::vector<ProcPath> proc_items(const ProcPath& folder) {
-  std::vector<ProcPath> all;
+std::vector<ProcPath> list_proc_folder(const ProcPath& folder) {
+  std::vector<ProcPath> entries;
   std::error_code error;
   for (std::filesystem::directory_iterator at(folder, error), end; !error && at != end; at.increment(error))
-    all.push_back(at->path());
-  return all;
+    entries.push_back(at->path());
+  return entries;
 }
 
 bool is_ringside_run(const ProcPath& process) {
@@ -38,12 +38,13 @@ bool is_ringside_run(const ProcPath& process) {
 }
 
 void add_socket_inodes(const ProcPath& process, std::set<std::uint64_t>& inodes) {
-  constexpr std::string_view mark = "socket:[";
-  for (const ProcPath& descriptor : proc_items(process / "fd")) {
+  constexpr std::string_view socket_prefix = "socket:[";
+  for (const ProcPath& descriptor : list_proc_folder(process / "fd")) {
     std::error_code ignored;
     const std::string target = std::filesystem::read_symlink(descriptor, ignored).string();
-    if (!target.starts_with(mark)) continue;
-    if (const auto inode = parse_integer(target.substr(mark.size(), target.size() - mark.size() - 1)))
+    if (!target.starts_with(socket_prefix)) continue;
+    if (const auto inode =
+            parse_integer(target.substr(socket_prefix.size(), target.size() - socket_prefix.size() - 1)))
       inodes.insert(static_cast<std::uint64_t>(*inode));
   }
 }
@@ -56,7 +57,7 @@ std::set<std::uint16_t> ports_of_run_app() {
   if (!is_ringside_run(parents.front())) return {};
   std::set<std::uint64_t> inodes;
   while (!parents.empty()) {
-    const auto threads = proc_items(parents.back() / "task");
+    const auto threads = list_proc_folder(parents.back() / "task");
     parents.pop_back();
     for (const ProcPath& thread : threads) {
       std::ifstream children(thread / "children");

@@ -25,7 +25,7 @@ namespace ip = boost::asio::ip;
 constexpr const char* remedy = "; set advertise (--advertise) to the ip:port that the other hosts can reach";
 
 // Returns the local address for packets to `there`. A UDP connect sends nothing, but selects that address.
-std::optional<ip::address> source_towards(const ip::address& there) {
+std::optional<ip::address> source_ip_towards(const ip::address& there) {
   boost::asio::io_context io;
   boost::system::error_code error;
   ip::udp::socket socket(io);
@@ -44,34 +44,35 @@ bool is_loopback_host(const std::string& host) {
   return Address{host, 1, {}}.is_loopback();
 }
 
-// Returns this machine's IP on the default route, or else a non-loopback IP. Prefers IPv6 if `v6_too` is set.
-std::optional<std::string> usual_host(bool v6_too) {
+// Returns this machine's IP on the default route, or else a non-loopback IP. Prefers IPv6 if `allow_ipv6` is
+// set.
+std::optional<std::string> default_route_host(bool allow_ipv6) {
   // Any external address selects the default route. These are reserved example addresses; nothing is sent.
   std::vector<std::string> outside{"192.0.2.1:9"};
-  if (v6_too) outside.insert(outside.begin(), "[2001:db8::1]:9");
+  if (allow_ipv6) outside.insert(outside.begin(), "[2001:db8::1]:9");
   if (auto here = host_towards(outside)) return here;
   const auto hosts = own_hosts();
   for (const bool v6 : {true, false})
     for (const std::string& host : hosts)
-      if ((v6_too || !v6) && is_v6(host) == v6 && !is_loopback_host(host)) return host;
+      if ((allow_ipv6 || !v6) && is_v6(host) == v6 && !is_loopback_host(host)) return host;
   return std::nullopt;
 }
 
-std::optional<std::string> own_host(bool v6_too, std::vector<std::string> seeds) {
-  std::erase_if(seeds, [v6_too](const std::string& seed) {
+std::optional<std::string> choose_own_host(bool allow_ipv6, std::vector<std::string> seeds) {
+  std::erase_if(seeds, [allow_ipv6](const std::string& seed) {
     const auto parsed = parse_address(seed, 1);
-    return !parsed || (!v6_too && is_v6(parsed->host));
+    return !parsed || (!allow_ipv6 && is_v6(parsed->host));
   });
   if (auto here = host_towards(seeds)) return here;
-  return usual_host(v6_too);
+  return default_route_host(allow_ipv6);
 }
 
-std::optional<std::string> as_ip(const std::string& host) {
+std::optional<std::string> resolve_to_ip(const std::string& host) {
   const auto found = net::find_addresses({host, 0, {}}, limits::seed_look_up_time);  // IPv4 ones first
   return found.empty() ? std::nullopt : std::optional(found.front().host);
 }
 
-bool has(const std::vector<std::string>& hosts, const std::string& host) {
+bool contains_host(const std::vector<std::string>& hosts, const std::string& host) {
   return std::ranges::find(hosts, host) != hosts.end();
 }
 
@@ -100,7 +101,7 @@ std::optional<std::string> host_towards(const std::vector<std::string>& addresse
     boost::system::error_code error;
     const auto there = parsed ? ip::make_address(parsed->host, error) : ip::address();
     if (!parsed || error) continue;
-    if (const auto here = source_towards(there)) return here->to_string();
+    if (const auto here = source_ip_towards(there)) return here->to_string();
   }
   return std::nullopt;
 }
@@ -115,7 +116,8 @@ Result<Address, std::string> advertised_address(const std::string& configured, c
     if (wanted.is_unix() || wanted.is_wildcard())
       return "cannot advertise '" + configured + "': other members cannot connect to that address" + remedy;
   }
-  const auto found = wanted.is_wildcard() ? own_host(wanted.host == "::", seeds) : as_ip(wanted.host);
+  const auto found =
+      wanted.is_wildcard() ? choose_own_host(wanted.host == "::", seeds) : resolve_to_ip(wanted.host);
   if (!found && wanted.is_wildcard())
     return "no address to advertise: this host has no interface but loopback" + std::string(remedy);
   if (!found) return "cannot advertise '" + wanted.host + "': the name has no address" + remedy;
@@ -126,94 +128,97 @@ Result<Address, std::string> advertised_address(const std::string& configured, c
   return address;
 }
 
-AddressKeeper::AddressKeeper(boost::asio::io_context& io, Address now, bool chosen, Network network)
-    : now_(std::move(now)), chosen_(chosen), network_(std::move(network)), timers_(io) {
-  had_it_ = has(network_.own_hosts(), now_.host);
+AddressKeeper::AddressKeeper(boost::asio::io_context& io, Address now, bool is_auto_chosen, Network network)
+    : current_(std::move(now)), is_auto_chosen_(is_auto_chosen), network_(std::move(network)), timers_(io) {
+  host_had_address_ = contains_host(network_.own_hosts(), current_.host);
 }
 
-void AddressKeeper::check() {
+void AddressKeeper::check_address() {
   start();
   const auto hosts = network_.own_hosts();
   if (hosts.empty()) return;  // getifaddrs() failed, for example because no descriptor was free
-  const bool gone = had_it_ && !has(hosts, now_.host);
-  if (gone && chosen_) {
+  const bool gone = host_had_address_ && !contains_host(hosts, current_.host);
+  if (gone && is_auto_chosen_) {
     auto other = host_towards(network_.members());
-    if (!other) other = usual_host(is_v6(now_.host));
-    if (other && has(hosts, *other)) take(*other, "this host no longer has the previous address");
+    if (!other) other = default_route_host(is_v6(current_.host));
+    if (other && contains_host(hosts, *other))
+      switch_to_host(*other, "this host no longer has the previous address");
     return;
   }
   if (gone)
     obs::log(
         Level::error, "address_lost",
-        {{"address", now_.to_string()},
+        {{"address", current_.to_string()},
          {"cause", "this host no longer has the address"},
          {"meaning", "other members cannot connect to this one"},
          {"remedy",
           "listen on all addresses (listen.peer: 0.0.0.0:7601) and do not set advertise: the new address is "
           "then used automatically"}});
-  had_it_ = has(hosts, now_.host);
-  if (unreachable_ && Clock::now() - moved_ >= limits::own_address_trial) try_next();
+  host_had_address_ = contains_host(hosts, current_.host);
+  if (unreachable_ && Clock::now() - changed_at_ >= limits::own_address_trial) try_next_address();
 }
 
 // Whether `host` may replace the current address. Loopback never replaces a non-loopback address: only local
 // peers can reach loopback, and they can reach the current address as well.
 bool AddressKeeper::is_better(const std::string& host) const {
-  return !host.empty() && host != now_.host && (!is_loopback_host(host) || is_loopback_host(now_.host));
+  return !host.empty() && host != current_.host &&
+         (!is_loopback_host(host) || is_loopback_host(current_.host));
 }
 
 void AddressKeeper::on_seeds(const std::vector<std::string>& seeds) {
-  if (!chosen_ || named_by_seeds_) return;
+  if (!is_auto_chosen_ || named_by_seeds_) return;
   const auto hosts = network_.own_hosts();
   std::vector<std::string> others;
   for (const std::string& seed : seeds) {
-    const auto parsed = parse_address(seed, now_.port);
+    const auto parsed = parse_address(seed, current_.port);
     if (!parsed) continue;
-    const bool ours = parsed->port == now_.port && has(hosts, parsed->host);
+    const bool ours = parsed->port == current_.port && contains_host(hosts, parsed->host);
     if (!ours) {
       others.push_back(seed);
-    } else if (parsed->host == now_.host || is_better(parsed->host)) {
+    } else if (parsed->host == current_.host || is_better(parsed->host)) {
       named_by_seeds_ = true;
-      return take(parsed->host, "it is in join.seeds");
+      return switch_to_host(parsed->host, "it is in join.seeds");
     }
   }
   const auto host = host_towards(others);
-  if (host && has(hosts, *host) && is_better(*host)) take(*host, "the route to the seeds starts there");
+  if (host && contains_host(hosts, *host) && is_better(*host))
+    switch_to_host(*host, "the route to the seeds starts there");
 }
 
 void AddressKeeper::on_connected(const std::string& host) {
-  if (chosen_ && !named_by_seeds_ && is_better(host) && has(network_.own_hosts(), host))
-    take(host, "another member is connected to it");
+  if (is_auto_chosen_ && !named_by_seeds_ && is_better(host) && contains_host(network_.own_hosts(), host))
+    switch_to_host(host, "another member is connected to it");
 }
 
-void AddressKeeper::on_judged(bool reachable) {
+void AddressKeeper::on_reachability_checked(bool reachable) {
   unreachable_ = !reachable;
   if (reachable)
     tried_.clear();
   else
-    try_next();
+    try_next_address();
 }
 
-void AddressKeeper::try_next() {
-  if (!chosen_) return;
-  tried_.insert(now_.host);
+void AddressKeeper::try_next_address() {
+  if (!is_auto_chosen_) return;
+  tried_.insert(current_.host);
   const auto hosts = network_.own_hosts();
   auto candidates = network_.connected_at();
   if (auto towards = host_towards(network_.members())) candidates.push_back(std::move(*towards));
   for (const std::string& host : candidates)
-    if (has(hosts, host) && is_better(host) && !tried_.contains(host))
-      return take(host, "other members cannot connect to the previous address");
+    if (contains_host(hosts, host) && is_better(host) && !tried_.contains(host))
+      return switch_to_host(host, "other members cannot connect to the previous address");
   tried_.clear();  // all candidates were tried: allow them again, because the network may change
 }
 
-void AddressKeeper::take(const std::string& host, std::string_view why) {
-  if (host == now_.host) return;
-  const std::string before = now_.to_string();
-  now_.host = host;
-  had_it_ = true;
-  moved_ = Clock::now();
+void AddressKeeper::switch_to_host(const std::string& host, std::string_view why) {
+  if (host == current_.host) return;
+  const std::string before = current_.to_string();
+  current_.host = host;
+  host_had_address_ = true;
+  changed_at_ = Clock::now();
   obs::log(Level::info, "address_changed",
-           {{"address", now_.to_string()}, {"before", before}, {"reason", why}});
-  network_.move(now_.to_string());
+           {{"address", current_.to_string()}, {"before", before}, {"reason", why}});
+  network_.move(current_.to_string());
 }
 
 }  // namespace ringside::control

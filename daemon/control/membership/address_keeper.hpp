@@ -51,8 +51,9 @@ class AddressKeeper {
     std::function<void(const std::string& address)> move;    // sets this node's new ip:port
     std::function<std::vector<std::string>()> own_hosts;     // control::own_hosts; replaced in tests
   };
-  // `now` is the current address. `chosen` is true if ringside chose it; a configured address never changes.
-  AddressKeeper(boost::asio::io_context&, Address now, bool chosen, Network);
+  // `now` is the current address. `is_auto_chosen` is true if ringside chose it; a configured address never
+  // changes.
+  AddressKeeper(boost::asio::io_context&, Address now, bool is_auto_chosen, Network);
 
   void start() { timer_.after(limits::own_address_time); }
   // Reports the resolved seeds (ip:port, including this node's own). Call only before this member has joined.
@@ -60,23 +61,24 @@ class AddressKeeper {
   // Reports the local IP address of a connection on which a seed responded or a peer joined.
   void on_connected(const std::string& host);
   // Reports whether the other members can connect to the current address. If not, another may be tried.
-  void on_judged(bool reachable);
+  void on_reachability_checked(bool reachable);
 
  private:
-  void check();
-  void try_next();
-  void take(const std::string& host, std::string_view why);
+  void check_address();
+  void try_next_address();
+  void switch_to_host(const std::string& host, std::string_view why);
+  // Whether `host` may replace the current address.
   [[nodiscard]] bool is_better(const std::string& host) const;
 
-  Address now_;
-  bool chosen_;
+  Address current_;
+  bool is_auto_chosen_;
   Network network_;
   net::Timers timers_;
-  net::Timer timer_{timers_, [this] { check(); }};
-  bool named_by_seeds_ = false;  // the current address is in join.seeds, so on_connected() keeps it
-  bool had_it_ = false;          // this machine had the advertised address at the last check
+  net::Timer timer_{timers_, [this] { check_address(); }};
+  bool named_by_seeds_ = false;    // the current address is in join.seeds, so on_connected() keeps it
+  bool host_had_address_ = false;  // this machine had the advertised address at the last check
   bool unreachable_ = false;
-  Instant moved_{};
+  Instant changed_at_{};
   std::set<std::string> tried_;  // addresses tried since other members last reached this node
 };
 

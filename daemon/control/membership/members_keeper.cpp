@@ -24,7 +24,7 @@ namespace {
 using obs::Level;
 
 constexpr std::string_view first_line = "ringside members 1\n";
-constexpr std::string_view any_first_line = "ringside members ";
+constexpr std::string_view first_line_prefix = "ringside members ";
 constexpr std::string_view cluster_field = "cluster: ";
 constexpr std::string_view member_field = "member: ";
 constexpr std::string_view name_field = "name: ";
@@ -99,8 +99,8 @@ Result<MembersFile, std::string> read_members_file(std::string_view text) {
   if (text.empty()) return std::string("is empty");
   if (!text.starts_with(first_line)) {
     if (first_line.starts_with(text)) return std::string("is truncated");
-    return text.starts_with(any_first_line) ? std::string("was written by another version of ringside")
-                                            : std::string("is not a list of members");
+    return text.starts_with(first_line_prefix) ? std::string("was written by another version of ringside")
+                                               : std::string("is not a list of members");
   }
   if (text.back() != '\n') return std::string("is truncated");
   const std::size_t last = text.rfind('\n', text.size() - 2) + 1;
@@ -117,14 +117,14 @@ MembersKeeper::MembersKeeper(boost::asio::io_context& io, const std::string& fol
       metrics_(metrics),
       current_{std::move(cluster), {}} {
   if (path_.empty()) return;
-  disk_.emplace(1);
+  writer_thread_.emplace(1);
   read();
 }
 
 MembersKeeper::~MembersKeeper() {
   *alive_ = false;
-  if (!disk_) return;
-  disk_->join();
+  if (!writer_thread_) return;
+  writer_thread_->join();
   if (!write_timer_.pending()) return;
   const auto written = net::write_file_atomically(path_, write_members_file(current_));
   if (!written) log_write_error(written.error());
@@ -141,16 +141,16 @@ void MembersKeeper::read() {
                      {"remedy", "let this user read it, or remove it"}});
   }
   auto file = read_members_file(*text);
-  if (!file) return set_aside(file.error());
+  if (!file) return set_file_aside(file.error());
   if (file->cluster != current_.cluster)
-    return set_aside("belongs to the cluster '" + file->cluster + "', but this member belongs to '" +
-                     current_.cluster + "'");
+    return set_file_aside("belongs to the cluster '" + file->cluster + "', but this member belongs to '" +
+                          current_.cluster + "'");
   current_ = remembered_ = std::move(*file);
   obs::log(Level::info, "members_remembered",
            {{"file", path_}, {"members", std::uint64_t{remembered().size()}}});
 }
 
-void MembersKeeper::set_aside(const std::string& cause) {
+void MembersKeeper::set_file_aside(const std::string& cause) {
   const std::string aside = path_ + ".set-aside";
   const bool moved = ::rename(path_.c_str(), aside.c_str()) == 0;
   obs::log(Level::warn, "members_file_set_aside",
@@ -171,14 +171,15 @@ bool MembersKeeper::remembers(std::string_view name, const std::string& address)
 }
 
 void MembersKeeper::keep(std::vector<std::string> addresses, MemberNames names) {
-  if (!disk_ || addresses.empty() || (addresses == current_.addresses && names == current_.names)) return;
+  if (!writer_thread_ || addresses.empty() || (addresses == current_.addresses && names == current_.names))
+    return;
   current_.names = std::move(names);
   current_.addresses = std::move(addresses);
   if (!write_timer_.pending()) write_timer_.after(limits::members_file_pause);
 }
 
 void MembersKeeper::write() {
-  boost::asio::post(*disk_, [this, alive = alive_, text = write_members_file(current_)] {
+  boost::asio::post(*writer_thread_, [this, alive = alive_, text = write_members_file(current_)] {
     const auto written = net::write_file_atomically(path_, text);
     boost::asio::post(io_, [this, alive, error = written ? std::string() : written.error()] {
       if (*alive) on_written(error);

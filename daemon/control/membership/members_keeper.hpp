@@ -54,7 +54,8 @@ class MembersKeeper {
                 obs::ControlMetrics&);
   ~MembersKeeper();  // writes pending changes first
 
-  [[nodiscard]] bool keeps() const { return disk_.has_value(); }
+  // Whether a members file is maintained, which requires node.data_dir.
+  [[nodiscard]] bool keeps() const { return writer_thread_.has_value(); }
   // The addresses that were in the file at startup.
   [[nodiscard]] const std::vector<std::string>& remembered() const { return remembered_.addresses; }
   [[nodiscard]] std::string remembered_name(const std::string& address) const;  // "" if the file had none
@@ -65,7 +66,7 @@ class MembersKeeper {
 
  private:
   void read();
-  void set_aside(const std::string& cause);
+  void set_file_aside(const std::string& cause);
   void write();
   void on_written(const std::string& error);
   void log_write_error(const std::string& error);
@@ -77,8 +78,8 @@ class MembersKeeper {
   MembersFile current_;       // the latest content, written or waiting to be written
   std::string logged_error_;  // the last write error, so that it is not logged twice
   net::Timers timers_{io_};
-  net::Timer write_timer_{timers_, [this] { write(); }};  // armed while a change waits to be written
-  std::optional<boost::asio::thread_pool> disk_;          // the writer thread; absent without node.data_dir
+  net::Timer write_timer_{timers_, [this] { write(); }};   // armed while a change waits to be written
+  std::optional<boost::asio::thread_pool> writer_thread_;  // the writer thread; absent without node.data_dir
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

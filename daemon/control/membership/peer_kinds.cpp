@@ -20,10 +20,10 @@ bool PeerKinds::learn(const net::TchannelIdentity& peer) {
   if (peer.host_port.empty()) return false;  // a client, not a member
   const auto known = kinds_.find(peer.host_port);
   if (known == kinds_.end() && full()) return false;
-  const Peer met{kind_of(peer), peer.ringside_version.substr(0, limits::version_bytes)};
-  const bool news = known == kinds_.end() || known->second != met;
-  kinds_.insert_or_assign(peer.host_port, met);
-  return news;
+  const Peer entry{kind_of(peer), peer.ringside_version.substr(0, limits::version_bytes)};
+  const bool has_changed = known == kinds_.end() || known->second != entry;
+  kinds_.insert_or_assign(peer.host_port, entry);
+  return has_changed;
 }
 
 PeerKind PeerKinds::of(std::string_view address) const {

@@ -25,6 +25,7 @@ class PeerKinds {
   [[nodiscard]] bool any_ringpop() const;
   // Returns up to `max` of `members` whose kind is unknown. Later calls do not return these addresses again.
   std::vector<std::string> strangers(const std::vector<std::string>& members, std::size_t max);
+  // Whether the table has reached limits::peer_kinds.
   [[nodiscard]] bool full() const;
   void keep_only(const std::vector<std::string>& members);  // forgets peers not in the sorted `members`
 

@@ -17,7 +17,7 @@ constexpr std::string_view plain_refusal =
 
 // Distinguishes relayed calls from gossip by the init frame. A malformed frame counts as gossip, and is
 // rejected later.
-PeerProtocol tell_tchannel(std::string_view bytes) {
+PeerProtocol classify_tchannel(std::string_view bytes) {
   if (net::init_too_large(bytes)) return PeerProtocol::tchannel;
   const auto step = tchannel::next_frame({reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size()});
   if (std::holds_alternative<tchannel::NeedMore>(step)) return PeerProtocol::undecided;
@@ -32,7 +32,7 @@ PeerProtocol tell_tchannel(std::string_view bytes) {
 PeerProtocol detect_protocol(std::string_view first_bytes) {
   if (first_bytes.starts_with(security::handshake_record)) return PeerProtocol::tls;
   const auto preface = http2::detect_preface(first_bytes);
-  if (preface == http2::Preface::no) return tell_tchannel(first_bytes);
+  if (preface == http2::Preface::no) return classify_tchannel(first_bytes);
   return preface == http2::Preface::yes ? PeerProtocol::http2 : PeerProtocol::undecided;
 }
 
@@ -43,10 +43,10 @@ struct PeerPort::Undecided final : net::StreamEvents {
         serial(number),
         remote(std::move(from)),
         stream(std::move(socket), *this, first_bytes_max) {
-    timer.after(port.silence_);
+    timer.after(port.silence_timeout_);
     stream.read();
   }
-  void on_bytes() override { port.decide(*this); }
+  void on_bytes() override { port.detect_and_hand_over(*this); }
   void on_eof() override { port.undecided_.erase(serial); }
   void on_drained() override {}
   void on_broken(boost::system::error_code) override { port.undecided_.erase(serial); }
@@ -61,7 +61,7 @@ struct PeerPort::Undecided final : net::StreamEvents {
 PeerPort::PeerPort(boost::asio::io_context& io, const net::ListeningSocket& listening,
                    std::size_t undecided_max, Duration silence, Events events)
     : undecided_max_(undecided_max),
-      silence_(silence),
+      silence_timeout_(silence),
       events_(std::move(events)),
       timers_(io),
       acceptor_(io, listening, std::bind_front(&PeerPort::accept, this)) {}
@@ -88,7 +88,7 @@ void PeerPort::drop(const Undecided& connection, TurnedAway why) {
   events_.turned_away(why, connection.remote);
 }
 
-void PeerPort::decide(Undecided& connection) {
+void PeerPort::detect_and_hand_over(Undecided& connection) {
   const std::string_view bytes = connection.stream.buffered();
   const bool is_tls = bytes.starts_with(security::handshake_record);
   if (is_tls && !takes_tls_) return drop(connection, TurnedAway::tls);

@@ -58,11 +58,11 @@ class PeerPort {
  private:
   struct Undecided;
   void accept(net::Socket, std::string remote);
-  void decide(Undecided&);
+  void detect_and_hand_over(Undecided&);
   void drop(const Undecided&, TurnedAway);
 
   std::size_t undecided_max_;
-  Duration silence_;
+  Duration silence_timeout_;
   Events events_;
   bool takes_plain_ = true, takes_tls_ = false;
   net::Timers timers_;

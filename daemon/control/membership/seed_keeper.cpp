@@ -28,12 +28,12 @@ SeedKeeper::SeedKeeper(boost::asio::io_context& io, std::vector<std::string> see
       rng_(rng),
       self_(std::move(self)),
       refresh_(refresh),
-      found_(std::move(found)) {
+      on_found_(std::move(found)) {
   std::erase(remembered_, self_);
-  watch();
+  watch_seed_files();
 }
 
-void SeedKeeper::watch() {
+void SeedKeeper::watch_seed_files() {
   std::vector<std::string> paths;
   for (const std::string& seed : seeds_)
     if (is_file(seed)) paths.push_back(seed.substr(file_prefix.size()));
@@ -43,18 +43,18 @@ void SeedKeeper::watch() {
 void SeedKeeper::start() {
   std::vector<std::string> known;
   add_remembered(known);
-  if (!known.empty()) found_(known);
+  if (!known.empty()) on_found_(known);
   if (!seeds_.empty() || !known.empty()) return look_up();
   looked_up_ = true;
-  found_({});
+  on_found_({});
 }
 
 // Appends a random sample of the members that were saved before the restart. Any one of them is enough to
 // join, and contacting thousands that no longer exist would slow down the startup.
 void SeedKeeper::add_remembered(std::vector<std::string>& addresses) {
   rng_.shuffle(std::span(remembered_));
-  const auto some = std::span(remembered_).first(std::min(remembered_.size(), limits::remembered_seeds));
-  const auto added = addresses.insert(addresses.end(), some.begin(), some.end());
+  const auto sample = std::span(remembered_).first(std::min(remembered_.size(), limits::remembered_seeds));
+  const auto added = addresses.insert(addresses.end(), sample.begin(), sample.end());
   std::sort(added, addresses.end());  // undoes the shuffle, so that equal samples give equal lists
 }
 
@@ -64,7 +64,7 @@ void SeedKeeper::look_up() {
 
 void SeedKeeper::on_resolved(const net::Resolved& resolved) {
   log_failures(resolved);
-  auto found = others(resolved);
+  auto found = addresses_without_self(resolved);
   added_ = found;
   std::erase_if(added_, [this](const std::string& address) { return names(address); });
   addresses_ = resolved.addresses;
@@ -74,10 +74,10 @@ void SeedKeeper::on_resolved(const net::Resolved& resolved) {
   const Duration pause = std::max<Duration>((Clock::now() - started_) / 10, limits::seed_look_up_pause);
   timer_.after(std::min(pause, refresh_));
   if (std::exchange(looked_up_, true) && found.empty()) return;
-  found_(found);
+  on_found_(found);
 }
 
-std::vector<std::string> SeedKeeper::others(const net::Resolved& resolved) const {
+std::vector<std::string> SeedKeeper::addresses_without_self(const net::Resolved& resolved) const {
   auto addresses = resolved.addresses;
   std::erase(addresses, self_);
   return addresses;
@@ -98,21 +98,21 @@ void SeedKeeper::set_self(std::string self) {
 }
 
 void SeedKeeper::ask(Found answer) {
-  waiting_.push_back(std::move(answer));
-  if (!answering_) answer_waiting();
+  waiting_callers_.push_back(std::move(answer));
+  if (!is_answering_callers_) answer_waiting();
 }
 
 // Answers all waiting ask() calls with one lookup. Calls made during that lookup wait for a fresh one.
 void SeedKeeper::answer_waiting() {
-  answering_ = true;
-  asked_resolver_.resolve(seeds_,
-                          [this, callers = std::exchange(waiting_, {})](const net::Resolved& resolved) {
-                            log_failures(resolved);
-                            const auto found = others(resolved);
-                            for (const Found& caller : callers) caller(found);
-                            answering_ = false;
-                            if (!waiting_.empty()) answer_waiting();
-                          });
+  is_answering_callers_ = true;
+  on_demand_resolver_.resolve(
+      seeds_, [this, callers = std::exchange(waiting_callers_, {})](const net::Resolved& resolved) {
+        log_failures(resolved);
+        const auto found = addresses_without_self(resolved);
+        for (const Found& caller : callers) caller(found);
+        is_answering_callers_ = false;
+        if (!waiting_callers_.empty()) answer_waiting();
+      });
 }
 
 void SeedKeeper::reload(const std::string& file, std::function<void(const std::string& error)> done) {
@@ -125,7 +125,7 @@ void SeedKeeper::reload(const std::string& file, std::function<void(const std::s
     if (!resolved.failures.empty()) return done(resolved.failures.front().cause);
     std::erase_if(seeds_, is_file);
     seeds_.push_back(seed);
-    watch();
+    watch_seed_files();
     look_up();
     obs::log(obs::Level::info, "seeds_reloaded", {{"seed", seed}, {"by", "admin"}});
     done("");
@@ -137,11 +137,11 @@ void SeedKeeper::log_failures(const net::Resolved& resolved) {
   for (const auto& failure : resolved.failures) now.emplace(failure.seed, failure.cause);
   // A DNS name often has no records until its first member is running, so errors only become warnings after
   // the startup period.
-  const bool warned = std::exchange(warns_, Clock::now() - started_ >= limits::start_max_wait);
+  const bool warned = std::exchange(logs_as_warning_, Clock::now() - started_ >= limits::start_max_wait);
   for (const auto& [seed, cause] : now) {
     const auto before = logged_errors_.find(seed);
-    if (before != logged_errors_.end() && before->second == cause && warned == warns_) continue;
-    obs::log(warns_ ? obs::Level::warn : obs::Level::info, "seed_unusable",
+    if (before != logged_errors_.end() && before->second == cause && warned == logs_as_warning_) continue;
+    obs::log(logs_as_warning_ ? obs::Level::warn : obs::Level::info, "seed_unusable",
              {{"seed", seed},
               {"cause", cause},
               {"remedy", "check join.seeds; the lookup is retried automatically"}});

@@ -28,6 +28,7 @@ class SeedKeeper {
   // Starts the lookups. DNS may be slow, so `found` first gets the remembered members, if there are any.
   // Without seeds and remembered members, `found` is called at once with an empty list.
   void start();
+  // Whether the first lookup has finished.
   [[nodiscard]] bool looked_up() const { return looked_up_; }
   // The result of the last lookup: ip:port each, including this node's address.
   [[nodiscard]] const std::vector<std::string>& addresses() const { return addresses_; }
@@ -47,12 +48,12 @@ class SeedKeeper {
   void reload(const std::string& file, std::function<void(const std::string& error)> done);
 
  private:
-  void watch();
+  void watch_seed_files();
   void look_up();
   void on_resolved(const net::Resolved&);
   void log_failures(const net::Resolved&);
   void answer_waiting();
-  [[nodiscard]] std::vector<std::string> others(const net::Resolved&) const;
+  [[nodiscard]] std::vector<std::string> addresses_without_self(const net::Resolved&) const;
   void add_remembered(std::vector<std::string>& addresses);
 
   boost::asio::io_context& io_;
@@ -61,20 +62,20 @@ class SeedKeeper {
   Rng rng_;
   std::string self_;
   Duration refresh_;
-  Found found_;
+  Found on_found_;
   net::FileWatch watch_{io_, [this] { look_up(); }};
   net::SeedResolver resolver_{io_, limits::seed_look_up_time, self_};
   // A separate resolver for ask(), so that ask() and the scheduled lookup do not cancel each other.
-  net::SeedResolver asked_resolver_{io_, limits::seed_look_up_time, self_};
+  net::SeedResolver on_demand_resolver_{io_, limits::seed_look_up_time, self_};
   net::SeedResolver reload_resolver_{io_, limits::seed_look_up_time, self_};
   bool reloading_ = false;
-  std::vector<Found> waiting_;
-  bool answering_ = false;
+  std::vector<Found> waiting_callers_;
+  bool is_answering_callers_ = false;
   net::Timers timers_{io_};
   net::Timer timer_{timers_, [this] { look_up(); }};
   const Instant started_ = Clock::now();
   bool looked_up_ = false;
-  bool warns_ = false;  // lookup errors are now logged as warnings
+  bool logs_as_warning_ = false;  // lookup errors are now logged as warnings
   std::vector<std::string> addresses_, added_;
   std::map<std::string, std::string> logged_errors_;  // seed -> its last logged error
 };

@@ -18,19 +18,20 @@ constexpr ringpop::DecodeLimits decode_limits{.changes_max = limits::members};
 constexpr std::uint8_t ok = 0;
 constexpr std::uint8_t application_error = 1;
 
-bool is_its(const GossipPeer& speaker, const std::string& name) {
+bool certificate_has_name(const GossipPeer& speaker, const std::string& name) {
   return std::ranges::find(speaker.names, name) != speaker.names.end();
 }
 
-std::string not_its(const GossipPeer& speaker, std::string_view name) {
+std::string name_mismatch_error(const GossipPeer& speaker, std::string_view name) {
   return "it speaks for " + std::string(name) + ", and its certificate is for " + speaker.names.front();
 }
 
-std::string by_records(const GossipPeer& speaker, std::span<const ringpop::Change> changes) {
+std::string impersonation_in_records(const GossipPeer& speaker, std::span<const ringpop::Change> changes) {
   for (const auto& change : changes) {
     if (change.address != speaker.address) continue;
     for (const auto& [key, name] : change.labels)
-      if (key == ringpop::identity_label && !is_its(speaker, name)) return not_its(speaker, name);
+      if (key == ringpop::identity_label && !certificate_has_name(speaker, name))
+        return name_mismatch_error(speaker, name);
   }
   return {};
 }
@@ -55,13 +56,13 @@ std::string check_impersonation(const GossipPeer& speaker, const ringpop::Reques
   if (source != speaker.address)
     return "it speaks for " + source + ", and says that it listens at " +
            (speaker.address.empty() ? "no address" : speaker.address);
-  if (const auto name = name_of(source); !name.empty() && !is_its(speaker, name))
-    return not_its(speaker, name);
-  return by_records(speaker, records_of(request));
+  if (const auto name = name_of(source); !name.empty() && !certificate_has_name(speaker, name))
+    return name_mismatch_error(speaker, name);
+  return impersonation_in_records(speaker, records_of(request));
 }
 
 std::string check_impersonation(const GossipPeer& speaker, const ringpop::Response& response) {
-  return speaker.names.empty() ? std::string() : by_records(speaker, records_of(response));
+  return speaker.names.empty() ? std::string() : impersonation_in_records(speaker, records_of(response));
 }
 
 bool SwimTransport::serves(std::string_view endpoint) noexcept {
@@ -81,15 +82,15 @@ void SwimTransport::send(swim::Send&& send) {
       make_call(ringpop::service, endpoint, "json", ringpop::service, "{}", ringpop::encode(send.body));
   if (!send.addressee.empty()) request.headers.emplace_back(addressee_header, send.addressee);
   // A ping must prove that the member's address is reachable, so it uses a connection that this node dialled.
-  const bool proves = std::holds_alternative<ringpop::Ping>(send.body);
-  if (std::string load = proves ? events_.own_load() : ""; !load.empty())
+  const bool is_ping = std::holds_alternative<ringpop::Ping>(send.body);
+  if (std::string load = is_ping ? events_.own_load() : ""; !load.empty())
     request.headers.emplace_back(load_header, std::move(load));
   peers_.call(
       send.to, std::move(request), send.deadline,
       [this, call = send.call, to = send.to, endpoint](net::CallResult result) {
         on_answer(call, to, endpoint, std::move(result));
       },
-      net::Lane::gossip, proves ? net::TchannelPeers::Over::dialled : net::TchannelPeers::Over::any);
+      net::Lane::gossip, is_ping ? net::TchannelPeers::Over::dialled : net::TchannelPeers::Over::any);
 }
 
 void SwimTransport::on_answer(CallId call, const std::string& to, std::string_view endpoint,
@@ -99,10 +100,10 @@ void SwimTransport::on_answer(CallId call, const std::string& to, std::string_vi
              {{"peer", to}, {"endpoint", endpoint}, {"cause", result.error().message}});
     return events_.response(call, make_error_code(result.error().code));
   }
-  std::size_t left_out = 0;
+  std::size_t skipped_records = 0;
   auto response =
-      ringpop::decode_response(endpoint, result->code != ok, result->arg3, decode_limits, &left_out);
-  metrics_.refused_malformed.add(left_out);
+      ringpop::decode_response(endpoint, result->code != ok, result->arg3, decode_limits, &skipped_records);
+  metrics_.refused_malformed.add(skipped_records);
   if (!response) {
     metrics_.gossip_errors.add();
     obs::log(obs::Level::warn, "bad_answer",
@@ -116,10 +117,10 @@ void SwimTransport::on_answer(CallId call, const std::string& to, std::string_vi
 }
 
 void SwimTransport::receive(net::IncomingCall&& call) {
-  std::size_t left_out = 0;
+  std::size_t skipped_records = 0;
   const auto request =
-      ringpop::decode_request(call.request.arg1, call.request.arg3, decode_limits, &left_out);
-  metrics_.refused_malformed.add(left_out);
+      ringpop::decode_request(call.request.arg1, call.request.arg3, decode_limits, &skipped_records);
+  metrics_.refused_malformed.add(skipped_records);
   if (!request) {
     metrics_.gossip_errors.add();
     obs::log(obs::Level::debug, "bad_request",

@@ -42,8 +42,8 @@ class SwimTransport {
     std::function<void(CallId, Result<ringpop::Response>)> response;
     NameOf name_of;
     std::function<void(const std::string& peer, const std::string& what)> misbehaved;  // counts the error
-    // Pings carry the sender's load (ownership/loads.hpp) as text. own_load() returns the text to send, or "" for
-    // none, and load() receives a peer's text.
+    // Pings carry the sender's load (ownership/loads.hpp) as text. own_load() returns the text to send, or ""
+    // for none, and load() receives a peer's text.
     std::function<std::string()> own_load;
     std::function<void(const std::string& peer, std::string_view)> load;
   };
@@ -56,6 +56,7 @@ class SwimTransport {
   void reply(swim::Reply&&);
   // Handles an incoming join, ping or ping-req.
   void receive(net::IncomingCall&&);
+  // Whether the endpoint is one that receive() handles.
   [[nodiscard]] static bool serves(std::string_view endpoint) noexcept;
 
  private:

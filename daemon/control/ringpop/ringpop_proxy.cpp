@@ -22,7 +22,8 @@ void answer(const net::CallResponder& responder, ProxyResult&& answer) {
 
 // Checks that the sender has the same ring, and then that this node owns the keys, as ringpop-node does. A
 // mismatch is counted. It is refused only if ringpop.enforce_checksum or ringpop.enforce_keys demands it.
-std::optional<ProxyResult> RingpopProxy::refuse(const ringpop::ProxyRequest& head, const api::View& view) {
+std::optional<ProxyResult> RingpopProxy::refusal_for(const ringpop::ProxyRequest& head,
+                                                     const api::View& view) {
   if (head.checksum != view.ring->checksum()) {
     metrics_.proxy_checksums_differ.add();
     if (config_.ringpop.enforce_checksum)
@@ -31,21 +32,21 @@ std::optional<ProxyResult> RingpopProxy::refuse(const ringpop::ProxyRequest& hea
                                     (head.checksum ? std::to_string(*head.checksum) : "not known") +
                                     ", here it is " + std::to_string(view.ring->checksum()));
   }
-  const auto foreign = std::ranges::find_if(head.keys, [&view](const auto& key) {
+  const auto unowned_key = std::ranges::find_if(head.keys, [&view](const auto& key) {
     const auto owner = view.ring->owner(key);
     return !owner || view.ring->server(*owner).address != view.address;
   });
-  if (foreign == head.keys.end()) return std::nullopt;
+  if (unowned_key == head.keys.end()) return std::nullopt;
   metrics_.proxy_keys_differ.add();
   if (!config_.ringpop.enforce_keys) return std::nullopt;
   return net::proxy_refusal(ringpop::invalid_key,
-                            "the key '" + *foreign + "' is not owned by " + view.address);
+                            "the key '" + *unowned_key + "' is not owned by " + view.address);
 }
 
 void RingpopProxy::receive(net::IncomingCall&& call, const api::View& view) {
   metrics_.proxy_ingress.add();
   auto head = ringpop::decode_proxy_request(call.request.arg2);
-  auto refusal = head ? refuse(*head, view)
+  auto refusal = head ? refusal_for(*head, view)
                       : net::proxy_refusal("ringside.bad-request", "need a header that says what is asked");
   if (refusal) {
     obs::log(obs::Level::debug, "proxy_refused", {{"peer", call.peer}, {"cause", refusal->body}});

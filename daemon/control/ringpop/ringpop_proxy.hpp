@@ -27,7 +27,8 @@ class RingpopProxy {
   void send(net::ProxyCall&&);
 
  private:
-  [[nodiscard]] std::optional<net::ProxyResult> refuse(const ringpop::ProxyRequest&, const api::View&);
+  // Returns the refusal to send if the request's ring checksum or keys are unacceptable.
+  [[nodiscard]] std::optional<net::ProxyResult> refusal_for(const ringpop::ProxyRequest&, const api::View&);
 
   boost::asio::io_context& io_;
   net::TchannelPeers& peers_;

@@ -39,14 +39,14 @@ void send_trace(net::TchannelPeers& peers, const api::TraceSink& sink, const std
 
 bool RingpopTools::serve(const net::IncomingCall& call) {
   const auto& request = call.request;
-  const Answer answer = [responder = call.responder](const RingpopAnswer& told) {
-    responder.answer(told.ok ? 0 : 1, told.body);
+  const Answer answer = [responder = call.responder](const RingpopAnswer& response) {
+    responder.answer(response.ok ? 0 : 1, response.body);
   };
   const Instant began = Clock::now();
-  if (const auto told =
+  if (const auto response =
           api::answer_ringpop_admin(request.arg1, request.arg3, *plane_.view, [this] { return stats(); })) {
     if (plane_.statsd && request.arg1 == "/admin/lookup") plane_.statsd->on_lookup(Clock::now() - began);
-    answer(*told);
+    answer(*response);
     return true;
   }
   const auto command = api::ringpop_command(request.arg1);
@@ -67,7 +67,7 @@ void RingpopTools::run(RingpopCommand command, const net::IncomingCall& call, co
     case RingpopCommand::gossip_stop: return answer(set_gossip(false));
     case RingpopCommand::gossip_status:
       return answer(api::done(plane_.node->gossips() ? "started" : "stopped"));
-    case RingpopCommand::gossip_tick: return tick(answer);
+    case RingpopCommand::gossip_tick: return run_gossip_period(answer);
     case RingpopCommand::member_join: return answer(join());
     case RingpopCommand::member_leave: return answer(leave());
     case RingpopCommand::reap: return answer(api::reaped(plane_.forget_faulty()));
@@ -116,7 +116,7 @@ RingpopAnswer RingpopTools::set_gossip(bool on) {
   return api::done("ok");
 }
 
-void RingpopTools::tick(const Answer& answer) {
+void RingpopTools::run_gossip_period(const Answer& answer) {
   const auto done = [this, answer](const swim::Done& period) {
     answer(period.error.empty() ? api::ticked(plane_.node->checksum())
                                 : api::refused("ringpop.not-ready", period.error));
@@ -148,10 +148,10 @@ RingpopAnswer RingpopTools::leave() {
 
 RingpopAnswer RingpopTools::set_debug(bool on) {
   if (on) {
-    if (!quiet_level_) quiet_level_ = obs::log_level();
+    if (!level_before_debug_) level_before_debug_ = obs::log_level();
     obs::set_log_level(obs::Level::debug);
-  } else if (quiet_level_) {
-    obs::set_log_level(*std::exchange(quiet_level_, std::nullopt));
+  } else if (level_before_debug_) {
+    obs::set_log_level(*std::exchange(level_before_debug_, std::nullopt));
   }
   return api::done("ok");
 }
@@ -160,7 +160,7 @@ RingpopAnswer RingpopTools::set_config(std::string_view body) {
   const auto change = api::read_settings_change(body);
   if (!change) return api::refused("ringside.bad-setting", change.error());
   if (change->log_level) {
-    quiet_level_.reset();
+    level_before_debug_.reset();
     obs::set_log_level(*change->log_level);
   }
   test_key_ = change->test_key.value_or(test_key_);
@@ -177,9 +177,9 @@ void RingpopTools::reload_seeds(std::string_view body, const Answer& answer) {
 
 RingpopAnswer RingpopTools::add_trace(std::string_view body) {
   const WallTime time = now().wall;
-  const auto order = api::read_trace_request(body, time);
-  if (!order) return api::refused("ringpop.invalid-option", order.error());
-  if (!traces_.add(time, *order))
+  const auto trace = api::read_trace_request(body, time);
+  if (!trace) return api::refused("ringpop.invalid-option", trace.error());
+  if (!traces_.add(time, *trace))
     return api::refused("ringside.too-many-traces", "this node has reached its limit of traces; remove one");
   return api::done("ok");
 }
@@ -195,7 +195,7 @@ void RingpopTools::on_view(WallTime now, const api::View& view) {
   if (std::exchange(checksum_, view.membership_checksum) == view.membership_checksum || traces_.empty())
     return;
   const auto report = api::trace_report(view.address, now, checksum_, view);
-  for (const auto& order : traces_.current(now)) send_trace(*plane_.peers, order.sink, report);
+  for (const auto& trace : traces_.current(now)) send_trace(*plane_.peers, trace.sink, report);
 }
 
 }  // namespace ringside::control

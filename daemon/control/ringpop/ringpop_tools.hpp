@@ -21,18 +21,18 @@ class ControlPlane;
 class TraceStore {
  public:
   // Adds a subscription, replacing any with the same destination. Returns false if the store is full.
-  [[nodiscard]] bool add(WallTime now, const api::TraceRequest& order) {
-    remove(order.sink);
+  [[nodiscard]] bool add(WallTime now, const api::TraceRequest& trace) {
+    remove(trace.sink);
     if (current(now).size() >= limits::traces) return false;
-    if (order.until > now) subscriptions_.push_back(order);
+    if (trace.until > now) subscriptions_.push_back(trace);
     return true;
   }
   void remove(const api::TraceSink& sink) {
-    std::erase_if(subscriptions_, [&](const api::TraceRequest& order) { return order.sink.same_as(sink); });
+    std::erase_if(subscriptions_, [&](const api::TraceRequest& trace) { return trace.sink.same_as(sink); });
   }
   // Removes the expired subscriptions and returns the others.
   [[nodiscard]] const std::vector<api::TraceRequest>& current(WallTime now) {
-    std::erase_if(subscriptions_, [&](const api::TraceRequest& order) { return order.until <= now; });
+    std::erase_if(subscriptions_, [&](const api::TraceRequest& trace) { return trace.until <= now; });
     return subscriptions_;
   }
   [[nodiscard]] bool empty() const { return subscriptions_.empty(); }
@@ -56,7 +56,7 @@ class RingpopTools {
   void run(api::RingpopCommand, const net::IncomingCall&, const Answer&);
   [[nodiscard]] api::RingpopStats stats() const;
   [[nodiscard]] api::RingpopAnswer set_gossip(bool on);
-  void tick(const Answer&);
+  void run_gossip_period(const Answer&);
   [[nodiscard]] api::RingpopAnswer join();
   [[nodiscard]] api::RingpopAnswer leave();
   [[nodiscard]] api::RingpopAnswer set_debug(bool on);
@@ -66,7 +66,7 @@ class RingpopTools {
   [[nodiscard]] api::RingpopAnswer remove_trace(std::string_view body);
 
   ControlPlane& plane_;
-  std::optional<obs::Level> quiet_level_;  // the log level that set_debug(false) restores, if any
+  std::optional<obs::Level> level_before_debug_;  // the log level that set_debug(false) restores, if any
   std::int64_t test_key_ = api::test_key_default;
   TraceStore traces_;
   std::uint32_t checksum_ = 0;  // membership checksum of the previous view

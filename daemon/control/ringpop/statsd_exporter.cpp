@@ -14,10 +14,10 @@ namespace {
 using obs::RingpopStat;
 using obs::WorkerMetrics;
 
-constexpr Duration tick = std::chrono::seconds(1);
-constexpr int ticks_between_checksums = 5;                     // as in ringpop-go and ringpop-node
-constexpr Duration looked_up_again = std::chrono::minutes(1);  // a typical TTL of a DNS record
-constexpr Duration look_up_retry = std::chrono::seconds(5);
+constexpr Duration tick_interval = std::chrono::seconds(1);
+constexpr int ticks_between_checksums = 5;                      // as in ringpop-go and ringpop-node
+constexpr Duration look_up_interval = std::chrono::minutes(1);  // a typical TTL of a DNS record
+constexpr Duration look_up_retry_delay = std::chrono::seconds(5);
 
 // Maps a counter of the workers' metrics to the Ringpop statistic under which it is exported.
 struct WorkerStat {
@@ -33,7 +33,7 @@ constexpr WorkerStat worker_stats[] = {
     {&WorkerMetrics::proxy_send_error, "requestProxy.send.error"},
 };
 
-std::int64_t missing_in(const ring::Snapshot& ring, std::span<const ring::Server> servers) {
+std::int64_t count_missing_from(const ring::Snapshot& ring, std::span<const ring::Server> servers) {
   return std::ranges::count_if(
       servers, [&](const ring::Server& server) { return !ring.find_address(server.address); });
 }
@@ -51,7 +51,7 @@ StatsdExporter::StatsdExporter(boost::asio::io_context& io, const config::Config
 
 Result<void, std::string> StatsdExporter::open() {
   const auto& statsd = config_.observability.statsd;
-  second_timer_.after(tick);
+  second_timer_.after(tick_interval);
   if (statsd.file.empty())
     look_up();
   else if (const auto opened = sink_.write_to_file(statsd.file); !opened)
@@ -62,16 +62,16 @@ Result<void, std::string> StatsdExporter::open() {
 
 void StatsdExporter::look_up() {
   resolver_.resolve({config_.observability.statsd.address},
-                    [this](const net::Resolved& resolved) { on_found(resolved); });
+                    [this](const net::Resolved& resolved) { on_server_resolved(resolved); });
 }
 
-void StatsdExporter::on_found(const net::Resolved& resolved) {
+void StatsdExporter::on_server_resolved(const net::Resolved& resolved) {
   std::string cause = resolved.failures.empty() ? "" : resolved.failures.front().cause;
   if (!resolved.addresses.empty() && resolved.addresses.front() != server_) {
     const auto opened = sink_.send_to(*parse_address(resolved.addresses.front()));
     if (opened) {
       server_ = resolved.addresses.front();
-      for (const auto& datagram : std::exchange(early_, {})) send(datagram);
+      for (const auto& datagram : std::exchange(queued_datagrams_, {})) send(datagram);
     } else {
       cause = opened.error();
     }
@@ -82,15 +82,15 @@ void StatsdExporter::on_found(const net::Resolved& resolved) {
               {"cause", cause},
               {"remedy", "check observability.statsd.address; the lookup is retried automatically"}});
   logged_error_ = std::move(cause);
-  look_up_timer_.after(server_.empty() ? look_up_retry : looked_up_again);
+  look_up_timer_.after(server_.empty() ? look_up_retry_delay : look_up_interval);
 }
 
 void StatsdExporter::add(const obs::StatValue& value) {
   auto datagram = obs::statsd_datagram(prefix_, value);
-  const bool early = config_.observability.statsd.file.empty() && server_.empty();
-  if (!early) return send(datagram);
-  if (early_.size() < limits::statsd_early)
-    early_.push_back(std::move(datagram));
+  const bool is_unresolved = config_.observability.statsd.file.empty() && server_.empty();
+  if (!is_unresolved) return send(datagram);
+  if (queued_datagrams_.size() < limits::statsd_early)
+    queued_datagrams_.push_back(std::move(datagram));
   else
     metrics_.control.statsd_dropped.add();
 }
@@ -114,8 +114,9 @@ void StatsdExporter::on_step(const swim::Outbox& outbox, std::uint32_t membershi
 void StatsdExporter::on_ring(const ring::SnapshotPtr& ring) {
   const auto before = std::exchange(ring_, ring);
   if (before == ring) return;
-  const std::int64_t added = before ? missing_in(*before, ring->servers()) : std::ssize(ring->servers());
-  const std::int64_t removed = before ? missing_in(*ring, before->servers()) : 0;
+  const std::int64_t added =
+      before ? count_missing_from(*before, ring->servers()) : std::ssize(ring->servers());
+  const std::int64_t removed = before ? count_missing_from(*ring, before->servers()) : 0;
   add({"ring.changed"});
   if (added > 0) add({"ring.server-added", added});
   if (removed > 0) add({"ring.server-removed", removed});
@@ -126,9 +127,9 @@ void StatsdExporter::on_ring(const ring::SnapshotPtr& ring) {
 }
 
 void StatsdExporter::on_second() {
-  second_timer_.after(tick);
+  second_timer_.after(tick_interval);
   const auto add_increase = [this](RingpopStat stat, std::uint64_t total) {
-    const auto increase = static_cast<std::int64_t>(total - std::exchange(counted_[stat.name], total));
+    const auto increase = static_cast<std::int64_t>(total - std::exchange(last_totals_[stat.name], total));
     if (increase > 0) add({stat, increase});
   };
   for (const auto& [counter, stat] : worker_stats) add_increase(stat, metrics_.sum(counter));

@@ -36,7 +36,7 @@ class StatsdExporter {
  private:
   void send(std::string_view datagram);
   void look_up();
-  void on_found(const net::Resolved&);
+  void on_server_resolved(const net::Resolved&);
   void on_second();
 
   const config::Config& config_;
@@ -47,14 +47,14 @@ class StatsdExporter {
   net::Timers timers_;
   net::Timer look_up_timer_{timers_, [this] { look_up(); }};
   net::Timer second_timer_{timers_, [this] { on_second(); }};
-  std::string server_;              // the StatsD server's address; empty: not resolved yet
-  std::vector<std::string> early_;  // datagrams that wait until the server's address is resolved
-  std::string logged_error_;        // the last logged error about reaching the server
+  std::string server_;                         // the StatsD server's address; empty: not resolved yet
+  std::vector<std::string> queued_datagrams_;  // datagrams that wait until the server's address is resolved
+  std::string logged_error_;                   // the last logged error about reaching the server
   int seconds_ = 0;
   std::optional<std::uint32_t> checksum_;
   ring::SnapshotPtr ring_;
   std::uint32_t replica_checksum_ = 0;
-  std::map<std::string_view, std::uint64_t> counted_;  // statistic's name -> counter's total at last read
+  std::map<std::string_view, std::uint64_t> last_totals_;  // statistic's name -> counter's total at last read
 };
 
 }  // namespace ringside::control

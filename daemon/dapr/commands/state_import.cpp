@@ -22,14 +22,14 @@ namespace {
 using namespace cli;
 
 constexpr std::size_t rows_at_once = 500;
-constexpr int postgres_page = 1000;
-constexpr auto source_time = std::chrono::seconds(10);
+constexpr int postgres_page_rows = 1000;
+constexpr auto source_timeout = std::chrono::seconds(10);
 
 // A minimal Redis client (RESP, version 2), sufficient to read keys.
 class Redis {
  public:
   explicit Redis(const Address& at) : at_(at) {
-    stream_.expires_after(source_time);
+    stream_.expires_after(source_timeout);
     stream_.connect(at.host, std::to_string(at.port));
     if (!stream_)
       throw Stop(not_reachable, "no Redis at " + at.to_string() + ": " + stream_.error().message());
@@ -44,8 +44,9 @@ class Redis {
     std::vector<Reply> parts{};
     bool is_error = false;
   };
+  // Sends one command, and waits for its reply.
   Reply ask(const std::vector<std::string>& words) {
-    stream_.expires_after(source_time);
+    stream_.expires_after(source_timeout);
     stream_ << '*' << words.size() << "\r\n";
     for (const auto& word : words) stream_ << '$' << word.size() << "\r\n" << word << "\r\n";
     stream_.flush();
@@ -54,23 +55,24 @@ class Redis {
 
  private:
   static constexpr std::int64_t longest_text = 512 << 20;  // Redis's own limit for a string
-  static constexpr int deepest = 8;
+  static constexpr int deepest_nesting = 8;
 
-  [[nodiscard]] Stop broken(const std::string& how) const {
+  [[nodiscard]] Stop connection_error(const std::string& how) const {
     return Stop(failed, "Redis at " + at_.to_string() + " " + how);
   }
-  void expect_more() const {
-    if (!stream_.good()) throw broken("closed the connection or timed out in the middle of a response");
+  void expect_stream_open() const {
+    if (!stream_.good())
+      throw connection_error("closed the connection or timed out in the middle of a response");
   }
   void expect_protocol(bool holds) const {
-    if (!holds) throw broken("does not speak the Redis protocol");
+    if (!holds) throw connection_error("does not speak the Redis protocol");
   }
 
   Reply read(int depth) {
     std::string line;
     std::getline(stream_, line);
-    expect_more();
-    expect_protocol(line.size() >= 2 && line.back() == '\r' && depth < deepest);
+    expect_stream_open();
+    expect_protocol(line.size() >= 2 && line.back() == '\r' && depth < deepest_nesting);
     const char kind = line.front();
     const std::string rest = line.substr(1, line.size() - 2);
     if (kind == '+' || kind == ':' || kind == '-') return {.text = rest, .is_error = kind == '-'};
@@ -82,7 +84,7 @@ class Redis {
     } else if (size >= 0) {
       std::string& text = reply.text.emplace(static_cast<std::size_t>(size) + 2, '\0');  // + 2 for the CRLF
       stream_.read(text.data(), size + 2);
-      expect_more();
+      expect_stream_open();
       expect_protocol(text.ends_with("\r\n"));
       text.resize(static_cast<std::size_t>(size));
     }
@@ -123,9 +125,10 @@ DaprStore parse_dapr_store(const Context& cli, std::string_view text, std::uint1
 // master lists only its own keys.
 struct RedisMasters {
   std::map<std::string, std::string> addresses;  // each master's address, by its Redis node id
+  // The node ids of the masters that were given as sources.
   std::set<std::string> read;
 
-  void note(Redis& redis, dapr::Import& import) {
+  void add_masters_known_to(Redis& redis, dapr::Import& import) {
     const auto nodes = redis.ask({"CLUSTER", "NODES"});
     if (nodes.is_error) {
       const auto about = redis.ask({"HELLO", "2"});  // unlike CLUSTER NODES, HELLO needs no permission
@@ -163,17 +166,17 @@ void read_redis_key(Redis& redis, const std::string& key, dapr::Import& import) 
           key, "it has the type " + type.text.value_or("") + " in Redis, but Dapr stores values as hashes");
   }
   if (value.is_error) return import.add_problem(key, "Redis refused to read it: " + *value.text);
-  const auto left = redis.ask({"PTTL", key});
-  constexpr std::int64_t for_ever = -1, gone = -2, longest = std::int64_t{1} << 48;
-  const std::int64_t millis = integer_or(left.text.value_or(""), gone - 1);
-  if (left.is_error || millis < gone || millis > longest)
-    return import.add_problem(key, "Redis returned an invalid TTL for it: " + left.text.value_or(""));
-  if (millis == gone)
+  const auto ttl_reply = redis.ask({"PTTL", key});
+  constexpr std::int64_t no_expiry = -1, key_missing = -2, longest = std::int64_t{1} << 48;
+  const std::int64_t millis = integer_or(ttl_reply.text.value_or(""), key_missing - 1);
+  if (ttl_reply.is_error || millis < key_missing || millis > longest)
+    return import.add_problem(key, "Redis returned an invalid TTL for it: " + ttl_reply.text.value_or(""));
+  if (millis == key_missing)
     return import.add_row(key, {}, WallTime(Millis(1)));  // a past expiry makes add_row() skip the key
   if (!value.text)
     return import.add_problem(key, "it has no 'data' field, which is where Dapr stores the value");
   import.add_row(key, std::move(*value.text),
-                 millis == for_ever ? WallTime{} : net::wall_now() + Millis(millis));
+                 millis == no_expiry ? WallTime{} : net::wall_now() + Millis(millis));
 }
 
 void read_redis(const DaprStore& source, const std::string& app, RedisMasters& masters,
@@ -189,7 +192,7 @@ void read_redis(const DaprStore& source, const std::string& app, RedisMasters& m
   };
   if (!source.password.empty()) require({"AUTH", source.password});
   if (!source.path.empty()) require({"SELECT", source.path});
-  masters.note(redis, import);
+  masters.add_masters_known_to(redis, import);
   for (std::string cursor = "0";;) {
     const auto page = require({"SCAN", cursor, "MATCH", "*||*", "COUNT", std::to_string(rows_at_once)});
     const auto has_text = [](const Redis::Reply& part) { return part.text && !part.is_error; };
@@ -206,14 +209,14 @@ void read_redis(const DaprStore& source, const std::string& app, RedisMasters& m
 
 // Returns the query for Dapr's state table. Version 1 of the schema stores values as JSON (binary values as
 // base64), and version 2 stores them as bytes.
-std::string select_rows(bool is_second) {
-  const std::string value = is_second ? "value" : "convert_to(value::text, 'UTF8')";
+std::string select_rows_sql(bool is_version_2) {
+  const std::string value = is_version_2 ? "value" : "convert_to(value::text, 'UTF8')";
   const std::string expires =
-      std::string("nullif(") + (is_second ? "expires_at" : "expiredate") + ", 'infinity')";
+      std::string("nullif(") + (is_version_2 ? "expires_at" : "expiredate") + ", 'infinity')";
   return "SELECT key, " + value + ", coalesce((extract(epoch FROM " + expires + ") * 1000)::int8, 0), " +
-         (is_second ? "0::int8" : "isbinary::int::int8") +
+         (is_version_2 ? "0::int8" : "isbinary::int::int8") +
          " FROM state WHERE starts_with(key, $1) AND key > $2 ORDER BY key LIMIT " +
-         std::to_string(postgres_page);
+         std::to_string(postgres_page_rows);
 }
 
 // Returns the row's value, or nullopt if the value is NULL, or is marked as binary but is not valid base64.
@@ -239,7 +242,7 @@ void read_postgres(const std::string& url, const std::string& app, dapr::Import&
   const store::PgRows version = checked(connection.ask(
       "SELECT count(*)::int8 FROM information_schema.columns WHERE table_name = 'state' AND column_name = "
       "'expires_at'"));
-  const std::string statement = select_rows(version.number(0, 0) > 0);
+  const std::string statement = select_rows_sql(version.number(0, 0) > 0);
   for (const std::string& prefix : {app + "||", std::string("actors||")})
     for (std::string key;;) {
       const auto parameters = store::PgParameters::of(prefix, key);
@@ -251,7 +254,7 @@ void read_postgres(const std::string& url, const std::string& app, dapr::Import&
         else
           import.add_problem(key, "its value is null, or is marked as binary but is not base64");
       }
-      if (rows.size() < postgres_page) break;
+      if (rows.size() < postgres_page_rows) break;
     }
 }
 
@@ -283,7 +286,7 @@ void read_scheduler(const DaprStore& source, dapr::Import& import) {
       const Json question{{"key", encode_padded_base64(from)},
                           {"range_end", encode_padded_base64(end)},
                           {"limit", rows_at_once}};
-      const auto response = fetch({source.at}, {"/v3/kv/range", "POST", question}, source_time);
+      const auto response = fetch({source.at}, {"/v3/kv/range", "POST", question}, source_timeout);
       auto next = response.status == 200 ? read_etcd_page(response.body, from, import) : std::nullopt;
       if (!next)
         throw Stop(failed,
@@ -356,14 +359,14 @@ std::optional<std::vector<keys::Row>> read_versions(store::Store& target, dapr::
   for (const auto& [key, document] : import.documents()) names.push_back(key);
   const WallTime now = time_of(target);
   std::vector<keys::Row> versions;
-  bool is_free = true;
+  bool has_no_conflict = true;
   for (std::size_t from = 0; from < names.size(); from += rows_at_once)
     for (const keys::Row& row :
          must(target.read(std::span(names).subspan(from, std::min(rows_at_once, names.size() - from))))) {
       if (has_state(row, now) && !replaces) {
         import.add_problem(names[versions.size()],
                            "the target already has state for this key; use --replace to overwrite it");
-        is_free = false;
+        has_no_conflict = false;
       }
       versions.push_back({.version = row.version,
                           .value = nullptr,
@@ -371,7 +374,7 @@ std::optional<std::vector<keys::Row>> read_versions(store::Store& target, dapr::
                           .generation = row.generation,
                           .calls = row.calls});
     }
-  return is_free ? std::optional(std::move(versions)) : std::nullopt;
+  return has_no_conflict ? std::optional(std::move(versions)) : std::nullopt;
 }
 
 void write_actors(store::Store& target, const dapr::Import& import, std::span<const keys::Row> versions) {
@@ -420,7 +423,7 @@ void import_actors(const Context& cli) {
   const std::int64_t value_max = value_max_of(cli);
   const auto sources = std::span(words).subspan(1, words.size() - 2);
   dapr::Import import(*app, net::wall_now());
-  const Exit of_sources = read_sources(cli, sources, *app, import);
+  const Exit sources_exit_code = read_sources(cli, sources, *app, import);
   report_missing_sources(sources, !cli.has("--no-reminders"), import);
   import.finish(value_max);
 
@@ -439,7 +442,7 @@ void import_actors(const Context& cli) {
     return Stop(code, plural(import.problems().size(), "problem") + "; " + outcome);
   };
   print_problems();
-  if (of_sources != ok) throw stop(of_sources, "nothing was written");
+  if (sources_exit_code != ok) throw stop(sources_exit_code, "nothing was written");
   if (!printed.empty() && !(cli.has("--write") && cli.has("--incomplete")))
     throw stop(failed,
                "nothing was written; use --write --incomplete to copy everything that can be imported");

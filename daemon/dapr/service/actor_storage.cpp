@@ -8,7 +8,7 @@
 namespace ringside::dapr {
 namespace {
 
-std::string foreign_value(const std::string& key) {
+std::string not_actor_state_message(const std::string& key) {
   return "the value of the key " + key + " is not actor state; remove it with `ringside state rm`";
 }
 
@@ -26,7 +26,7 @@ void ActorStorage::start(const IncomingRequest& request, bool end) {
   target_ = read_target(head.target);
   const auto type = http::find(head.fields, http::Name::content_type);
   encoding_ = type == message_type ? Encoding::message : Encoding::json;
-  if (end) run();
+  if (end) dispatch();
 }
 
 void ActorStorage::send_body(std::string_view data) {
@@ -42,12 +42,12 @@ void ActorStorage::send_body(std::string_view data) {
 }
 
 void ActorStorage::send_end(const http::Trailers&) {
-  if (is_active() && !is_replying()) run();
+  if (is_active() && !is_replying()) dispatch();
 }
 
 void ActorStorage::cancel() {
-  row_.cancel();
-  if (std::exchange(saving_, false)) invalidate_actor();
+  row_edit_.cancel();
+  if (std::exchange(is_saving_, false)) invalidate_actor();
 }
 
 // Deactivates the actor when a save is not confirmed, so that the app drops the unsaved state from its cache.
@@ -55,18 +55,19 @@ void ActorStorage::invalidate_actor() {
   sidecar_.service.use(key_, [this](Actors& actors) { actors.invalidate(key_, Clock::now()); });
 }
 
-void ActorStorage::run() {
+void ActorStorage::dispatch() {
   const bool reads = method_ == "GET" || method_ == "HEAD", removes = method_ == "DELETE";
   const bool writes = method_ == "POST" || method_ == "PUT";
   switch (target_.what) {
     case What::state:
-      if (reads && !target_.name.empty()) return access(RowEdit::Kind::read, &ActorStorage::read_value);
-      if (writes && target_.name.empty()) return save();
+      if (reads && !target_.name.empty())
+        return start_row_edit(RowEdit::Kind::read, &ActorStorage::read_value);
+      if (writes && target_.name.empty()) return start_state_transaction();
       break;
     case What::reminder:
-      if (reads) return access(RowEdit::Kind::read, &ActorStorage::read_reminder);
+      if (reads) return start_row_edit(RowEdit::Kind::read, &ActorStorage::read_reminder);
       if (writes) return register_timer_or_reminder();
-      if (removes) return access(RowEdit::Kind::change, &ActorStorage::remove_reminder);
+      if (removes) return start_row_edit(RowEdit::Kind::change, &ActorStorage::remove_reminder);
       break;
     case What::timer:
       if (writes) return register_timer_or_reminder();
@@ -85,10 +86,10 @@ void ActorStorage::run() {
 
 // Runs `edit` on the actor's row. As in Dapr, any member can read any actor's state, but only the actor's
 // host may trust its cached copy.
-void ActorStorage::access(RowEdit::Kind kind, Edit edit) {
+void ActorStorage::start_row_edit(RowEdit::Kind kind, Edit edit) {
   const ownership::Place place = place_of_actor(*context_.view, key_);
   const bool is_host = place.member.address == context_.self_address && !place.awaits_handover;
-  row_.start(
+  row_edit_.start(
       key_, kind,
       [this, edit](const keys::StateSnapshot& snapshot) {
         error_.reset();
@@ -99,7 +100,7 @@ void ActorStorage::access(RowEdit::Kind kind, Edit edit) {
       [this](const RowEdit::End& end) { on_edit_done(end); }, {.call = call_id(), .trusts_cache = is_host});
 }
 
-std::optional<keys::Change> ActorStorage::fail(std::string why) {
+std::optional<keys::Change> ActorStorage::fail_edit(std::string why) {
   error_ = {.code = error_code(target_.what, method_), .message = std::move(why)};
   return std::nullopt;
 }
@@ -112,20 +113,20 @@ std::optional<keys::Change> ActorStorage::change_within_limit(const Document& do
   const auto size = [](const keys::ValuePtr& value) { return value == nullptr ? 0 : value->bytes().size(); };
   const auto most = static_cast<std::size_t>(context_.config.state.value_max);
   if (size(*change.value) <= std::max(most, size(snapshot.value))) return change;
-  return fail("the actor's state and the names of its reminders would have more than " +
-              std::to_string(most) + " bytes (state.value_max)");
+  return fail_edit("the actor's state and the names of its reminders would have more than " +
+                   std::to_string(most) + " bytes (state.value_max)");
 }
 
 void ActorStorage::on_edit_done(const RowEdit::End& end) {
-  if (std::exchange(saving_, false)) {
+  if (std::exchange(is_saving_, false)) {
     if (end && !error_)
-      sidecar_.service.use(key_, [this](Actors& actors) { actors.saved(key_, stamp_); });
+      sidecar_.service.use(key_, [this](Actors& actors) { actors.end_save(key_, stamp_); });
     else
       invalidate_actor();
   }
   if (!end) return refuse(end.error());
   if (!scope_.result->has_changed.has_value()) *scope_.result = {.version = end->number, .has_changed = true};
-  if (error_ && !row_.earlier()) return reply_error(*error_);
+  if (error_ && !row_edit_.earlier()) return reply_error(*error_);
   const int status = response_body_.empty() ? 204 : 200;
   reply_with(status, std::move(response_body_));
 }
@@ -136,12 +137,13 @@ std::optional<keys::Change> ActorStorage::read_value(const keys::StateSnapshot& 
   response_body_.clear();
   if (snapshot.value == nullptr) return std::nullopt;
   const auto found = find_value(snapshot.value->bytes(), target_.name, context_.key_service->now().wall);
-  if (snapshot.value->type() != document_type || !found.readable) return fail(foreign_value(key_));
+  if (snapshot.value->type() != document_type || !found.readable)
+    return fail_edit(not_actor_state_message(key_));
   if (found.value) response_body_ = *found.value;
   return std::nullopt;
 }
 
-void ActorStorage::save() {
+void ActorStorage::start_state_transaction() {
   auto operations = read_operations(body_, encoding_);
   if (!operations) return reply_error(operations.error());
   if (!sidecar_.service.use(key_, [this](Actors& actors) { return actors.is_active(key_); }))
@@ -151,13 +153,13 @@ void ActorStorage::save() {
                                    "; its state can only be changed on the member where it is active"});
   if (operations->empty()) return reply_with(204, {});
   operations_ = std::move(*operations);
-  saving_ = true;
-  access(RowEdit::Kind::change, &ActorStorage::save_state);
+  is_saving_ = true;
+  start_row_edit(RowEdit::Kind::change, &ActorStorage::save_state);
 }
 
 std::optional<keys::Change> ActorStorage::save_state(const keys::StateSnapshot& snapshot) {
   auto document = document_in(snapshot);
-  if (!document) return fail(foreign_value(key_));
+  if (!document) return fail_edit(not_actor_state_message(key_));
   const std::uint64_t before = document->stamp;
   document->apply(operations_, context_.key_service->now().wall, context_.rng.next() | 1);
   stamp_ = document->stamp;
@@ -169,7 +171,7 @@ std::optional<keys::Change> ActorStorage::save_state(const keys::StateSnapshot& 
     return known;
   });
   if (!is_cache_current)
-    return fail(
+    return fail_edit(
         "another member or an erasure changed the actor's state, an earlier save failed, or a call timed "
         "out; the actor will be reactivated");
   return change;
@@ -189,7 +191,7 @@ void ActorStorage::register_timer_or_reminder() {
   reminder_ = {target_.name, std::move(registration->data), std::move(registration->times), *schedule,
                registration->policy};
   overwrites_ = registration->overwrites;
-  access(RowEdit::Kind::change, &ActorStorage::set_reminder);
+  start_row_edit(RowEdit::Kind::change, &ActorStorage::set_reminder);
 }
 
 void ActorStorage::set_timer(Registration registration) {
@@ -205,7 +207,7 @@ void ActorStorage::set_timer(Registration registration) {
 
 std::optional<keys::Change> ActorStorage::read_reminder(const keys::StateSnapshot& snapshot) {
   const auto document = document_in(snapshot);
-  if (!document) return fail(foreign_value(key_));
+  if (!document) return fail_edit(not_actor_state_message(key_));
   const Reminder* const found = document->find_reminder(target_.name);
   response_body_ = found == nullptr ? "{}" : reminder_json(target_.actor, *found);
   return std::nullopt;
@@ -213,10 +215,11 @@ std::optional<keys::Change> ActorStorage::read_reminder(const keys::StateSnapsho
 
 std::optional<keys::Change> ActorStorage::set_reminder(const keys::StateSnapshot& snapshot) {
   auto document = document_in(snapshot);
-  if (!document) return fail(foreign_value(key_));
+  if (!document) return fail_edit(not_actor_state_message(key_));
   // After an erasure, the app's actor instance may still cache erased data and put it into the reminder.
   if (sidecar_.service.use(key_, [this](Actors& actors) { return actors.has_erased_instance(key_); }))
-    return fail("the actor's state was erased during a call; the actor will be reactivated after that call");
+    return fail_edit(
+        "the actor's state was erased during a call; the actor will be reactivated after that call");
   if (!overwrites_ && document->find_reminder(target_.name) != nullptr) {
     error_ = {.status = 409,
               .code = reminder_exists,
@@ -229,14 +232,14 @@ std::optional<keys::Change> ActorStorage::set_reminder(const keys::StateSnapshot
   const std::size_t before = bytes_of_reminders(*document);
   document->set(reminder_);
   if (bytes_of_reminders(*document) > std::max(most, before))
-    return fail("the actor's reminders would have more than " + std::to_string(most) +
-                " bytes, which is half of state.value_max; remove some, or give them less data");
+    return fail_edit("the actor's reminders would have more than " + std::to_string(most) +
+                     " bytes, which is half of state.value_max; remove some, or give them less data");
   return change_within_limit(*document, snapshot);
 }
 
 std::optional<keys::Change> ActorStorage::remove_reminder(const keys::StateSnapshot& snapshot) {
   auto document = document_in(snapshot);
-  if (!document) return fail(foreign_value(key_));
+  if (!document) return fail_edit(not_actor_state_message(key_));
   if (!document->remove_reminder(target_.name)) return std::nullopt;
   return change_to(*document, key_, snapshot, context_.key_service->now().wall, context_.rng);
 }

@@ -17,25 +17,28 @@ namespace ringside::dapr {
 class ActorStorage final : public KeyCall {
  public:
   ActorStorage(Sidecar& sidecar, HttpExchange& owner)
-      : KeyCall(owner), sidecar_(sidecar), row_(context_, handoff_test()) {}
+      : KeyCall(owner), sidecar_(sidecar), row_edit_(context_, handoff_test()) {}
 
+  // These four are called as the request arrives, or is cancelled. `end`: the request has no body.
   void start(const IncomingRequest&, bool end) override;
   void send_body(std::string_view) override;
   void send_end(const http::Trailers&) override;
   void cancel() override;
 
  private:
+  // Examines the actor's row, and returns the change to store; nullopt: none.
   using Edit = std::optional<keys::Change> (ActorStorage::*)(const keys::StateSnapshot&);
 
-  void run();
-  void access(RowEdit::Kind, Edit);  // runs the Edit on the actor's stored row
+  void dispatch();
+  void start_row_edit(RowEdit::Kind, Edit);  // runs the Edit on the actor's stored row
   void on_edit_done(const RowEdit::End&);
-  [[nodiscard]] std::optional<keys::Change> fail(std::string why);
+  // Records the error to report, and returns nullopt.
+  [[nodiscard]] std::optional<keys::Change> fail_edit(std::string why);
   [[nodiscard]] std::optional<keys::Change> change_within_limit(const Document&, const keys::StateSnapshot&);
   void invalidate_actor();
 
   [[nodiscard]] std::optional<keys::Change> read_value(const keys::StateSnapshot&);
-  void save();
+  void start_state_transaction();
   [[nodiscard]] std::optional<keys::Change> save_state(const keys::StateSnapshot&);
 
   void register_timer_or_reminder();
@@ -52,13 +55,13 @@ class ActorStorage final : public KeyCall {
   Target target_;
   Encoding encoding_ = Encoding::json;
   std::vector<Operation> operations_;
-  bool saving_ = false;      // a transaction is in flight
+  bool is_saving_ = false;   // a transaction is in flight
   std::uint64_t stamp_ = 0;  // the version of the state that the transaction in flight writes
   Reminder reminder_;
   bool overwrites_ = true;
   std::string response_body_;   // the JSON body of the response; empty: status 204
   std::optional<Error> error_;  // the error to report if the request failed
-  RowEdit row_;
+  RowEdit row_edit_;
 };
 
 }  // namespace ringside::dapr

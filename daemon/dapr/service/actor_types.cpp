@@ -12,7 +12,7 @@ using control::OneShotRequest;
 
 ActorTypes::ActorTypes(boost::asio::io_context& io, const control::AppWatch& app,
                        std::function<void(std::string types)> changed)
-    : io_(io), app_(app), changed_(std::move(changed)), timers_(io), retry_timer_(timers_, [this] {
+    : io_(io), app_(app), on_changed_(std::move(changed)), timers_(io), retry_timer_(timers_, [this] {
         fetch_config();
       }) {}
 
@@ -20,16 +20,16 @@ ActorTypes::ActorTypes(boost::asio::io_context& io, const control::AppWatch& app
 // The previous actor types remain valid until the app responds to GET /dapr/config.
 void ActorTypes::on_app() {
   const bool up = app_.app().state == api::AppState::up;
-  if (up == std::exchange(up_, up) || !up) return;
+  if (up == std::exchange(is_app_up_, up) || !up) return;
   AppConfig next = config_ ? AppConfig(*config_) : AppConfig();
   next.process = app_.process();
   config_ = std::make_shared<const AppActors>(std::move(next));
-  warned_ = false;
+  has_warned_ = false;
   fetch_config();
 }
 
 void ActorTypes::fetch_config() {
-  if (!up_) return;
+  if (!is_app_up_) return;
   finished_request_.reset();
   const std::string& origin = app_.settings().origin;
   request_ = std::make_unique<OneShotRequest>(
@@ -52,7 +52,7 @@ void ActorTypes::on_response(const OneShotRequest::Answer& answer) {
   auto parsed = answer.status == 200 ? parse_app_config(answer.start) : std::nullopt;
   const bool has_none = answer.status == 404;
   if (!parsed && !has_none) {
-    if (answer.status != 0 && !std::exchange(warned_, true))
+    if (answer.status != 0 && !std::exchange(has_warned_, true))
       obs::log(obs::Level::warn, "actor_types_unknown",
                {{"app", app_.settings().address},
                 {"cause",
@@ -74,7 +74,7 @@ void ActorTypes::on_response(const OneShotRequest::Answer& answer) {
   for (const auto& type : config.types) names += (names.empty() ? "" : ",") + type.name;
   obs::log(obs::Level::info, "actor_types", {{"app", app_.settings().address}, {"types", names}});
   config_ = std::make_shared<const AppActors>(std::move(config));
-  changed_(label_of(*config_));
+  on_changed_(label_of(*config_));
 }
 
 }  // namespace ringside::dapr

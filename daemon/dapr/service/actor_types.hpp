@@ -25,7 +25,9 @@ class ActorTypes final : public control::AppObserver {
   ActorTypes(boost::asio::io_context&, const control::AppWatch&,
              std::function<void(std::string types)> changed);
 
+  // Called when the app's state, such as up or down, may have changed.
   void on_app() override;
+  // Returns the Dapr adapter's part of the view (the snapshot that the control thread publishes to workers).
   [[nodiscard]] std::shared_ptr<const api::AdapterView> view() const override { return config_; }
 
  private:
@@ -34,11 +36,11 @@ class ActorTypes final : public control::AppObserver {
 
   boost::asio::io_context& io_;
   const control::AppWatch& app_;
-  std::function<void(std::string)> changed_;
+  std::function<void(std::string)> on_changed_;
   net::Timers timers_;
   net::Timer retry_timer_;
-  bool up_ = false;
-  bool warned_ = false;  // an unusable response has been logged since the app came up
+  bool is_app_up_ = false;
+  bool has_warned_ = false;  // an unusable response has been logged since the app came up
   std::shared_ptr<const AppActors> config_;
   std::unique_ptr<control::OneShotRequest> request_;
   std::unique_ptr<control::OneShotRequest> finished_request_;  // kept alive during its own callback

@@ -15,20 +15,22 @@ class AppHistory {
   AppHistory(Service& service, Context& context)
       : service_(service),
         context_(context),
-        row_(context),
-        write_timer_(context.timers, [this] { write(); }) {}
+        row_edit_(context),
+        write_timer_(context.timers, [this] { write_history_row(); }) {}
 
+  // Called with each new view (a snapshot of the cluster and the app). Rewrites the row if the process has
+  // changed.
   void on_view();
 
  private:
-  void write();
-  void written(const RowEdit::End&);
+  void write_history_row();
+  void on_write_done(const RowEdit::End&);
 
   Service& service_;
   Context& context_;
   std::optional<std::string> process_;  // identifies the app's process; nullopt: the app has not been up yet
   Actors::History history_ = Actors::History::unknown;  // determined by the first read of the history row
-  RowEdit row_;
+  RowEdit row_edit_;
   net::Timer write_timer_;
 };
 

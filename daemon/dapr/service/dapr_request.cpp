@@ -20,7 +20,7 @@ namespace ringside::dapr {
 namespace {
 
 constexpr std::string_view api_version = "1.16.0+ringside." RINGSIDE_VERSION;  // reported as Dapr's version
-constexpr std::size_t error_bytes = 8 * 1024;  // how much of an app's response an error may quote
+constexpr std::size_t quoted_error_bytes = 8 * 1024;  // how much of an app's response an error may quote
 
 // Size limit of a gRPC error text. Percent-encoding may triple it, and clients refuse headers above 8 KiB.
 constexpr std::size_t rpc_error_bytes = 2 * 1024;
@@ -44,14 +44,14 @@ GrpcStatus rpc_status(const Error& error) {
   }
 }
 
-Error too_large(std::string_view what) {
+Error too_large_error(std::string_view what) {
   return {.status = 413,
           .code = malformed,
           .message = std::string(what) + " has more than " + std::to_string(limits::rpc_message_bytes) +
                      " bytes, the limit of a gRPC message; use less data, or Dapr's HTTP API"};
 }
 
-Error missing_part(std::string_view instead) {
+Error unsupported_api_error(std::string_view instead) {
   return {.status = 501,
           .code = not_implemented,
           .message = "ringside does not implement this part of Dapr: " + std::string(instead)};
@@ -81,10 +81,10 @@ DaprRequest::DaprRequest(Sidecar& sidecar, Downstream& client)
       context_(sidecar.context),
       client_(client),
       exchange_(context_, *this),
-      timer_(context_.timers, [this] { check_for_host(); }) {}
+      host_check_timer_(context_.timers, [this] { check_for_host(); }) {}
 
 void DaprRequest::begin(const http::RequestHead& head, const Client& client, bool end) {
-  from_ = &client;
+  client_info_ = &client;
   route_.key.clear();
   method_ = head.method;
   is_head_request_ = head.method == "HEAD";
@@ -102,7 +102,7 @@ void DaprRequest::begin(const http::RequestHead& head, const Client& client, boo
                    .message = problem->detail});
   if (is_rpc_) return await_message(head);
   target_ = read_target(head.target);
-  serve(head, end);
+  dispatch(head, end);
 }
 
 void DaprRequest::await_message(const http::RequestHead& head) {
@@ -110,25 +110,26 @@ void DaprRequest::await_message(const http::RequestHead& head) {
     return fail({.status = 501, .code = not_implemented, .message = "there is no service with this name"});
   rpc_name_ = head.target.substr(service_path.size());
   if (const auto refusal = refusal_of_rpc(rpc_name_)) return fail(*refusal);
-  message_.clear();
+  rpc_message_.clear();
   head_.assign(head);
-  phase_ = Phase::gathering;
+  phase_ = Phase::receiving_message;
   if (body_ended_) begin_rpc();
 }
 
-void DaprRequest::serve(const http::RequestHead& head, bool end) {
+void DaprRequest::dispatch(const http::RequestHead& head, bool end) {
   switch (target_.what) {
-    case What::health: return answer(204, {});
+    case What::health: return reply_json(204, {});
     case What::metadata: return send_metadata();
-    case What::unsupported_api: return fail(missing_part(target_.instead));
+    case What::unsupported_api: return fail(unsupported_api_error(target_.instead));
     case What::unknown:
       // Invocation through the dapr-app-id header is unsupported. It gets 501 because the caller would take a
       // 404 to come from the app.
       if (http::find(head.fields, "dapr-app-id"))
-        return fail(missing_part("instead of the header dapr-app-id, use /v1.0/invoke/APP/method/PATH"));
+        return fail(
+            unsupported_api_error("instead of the header dapr-app-id, use /v1.0/invoke/APP/method/PATH"));
       return fail({.status = 404, .code = "ERR_NOT_FOUND", .message = "there is nothing at this path"});
     case What::invoke:
-      if (find_app(head)) start(head, end);
+      if (route_to_app(head)) start_exchange(head, end);
       return;
     case What::call:
       if (const routes::Callback* callback = callback_among_methods(target_.rest))
@@ -145,17 +146,18 @@ void DaprRequest::serve(const http::RequestHead& head, bool end) {
       routes::has_parent_segment(rpc_ ? rpc_->path : head.target))
     return fail(
         {.status = 400, .code = malformed, .message = "an id or name must not have the segment '..'"});
-  if (find_route(head)) return start(head, end);
+  if (route_to_actor(head)) return start_exchange(head, end);
   // Waits for a member to announce the actor's type, because an app with that type may just be starting.
   if (&head != &head_.get()) head_.assign(head);
-  phase_ = Phase::waiting;
+  phase_ = Phase::awaiting_host;
   give_up_at_ = Clock::now() + limits::actor_type_time;
-  timer_.after(limits::actor_type_pause);
+  host_check_timer_.after(limits::actor_type_pause);
 }
 
 void DaprRequest::check_for_host() {
-  if (find_route(head_.get())) return start(head_.get(), body_ended_ && (!rpc_ || rpc_->body.empty()));
-  if (Clock::now() < give_up_at_) return timer_.after(limits::actor_type_pause);
+  if (route_to_actor(head_.get()))
+    return start_exchange(head_.get(), body_ended_ && (!rpc_ || rpc_->body.empty()));
+  if (Clock::now() < give_up_at_) return host_check_timer_.after(limits::actor_type_pause);
   const bool of_reminder = target_.what == What::reminder;
   fail({.status = of_reminder ? 403 : 500,
         .code = of_reminder ? not_hosted : error_code(target_.what, method_),
@@ -163,7 +165,7 @@ void DaprRequest::check_for_host() {
 }
 
 // Sets route_ for the actor. Returns false if no member has actors of this type.
-bool DaprRequest::find_route(const http::RequestHead& head) {
+bool DaprRequest::route_to_actor(const http::RequestHead& head) {
   route_.key = key_of(target_.actor);
   route_.other_app.clear();
   route_.kind = Route::Kind::key;
@@ -180,14 +182,14 @@ bool DaprRequest::find_route(const http::RequestHead& head) {
 }
 
 // Sets route_ for a service invocation. Returns false after sending an error response to the client.
-bool DaprRequest::find_app(const http::RequestHead& head) {
-  const std::string_view own = api::app_id_of(*context_.view);
-  const bool is_own = target_.name == own;
-  if (!is_own && sidecar_.other_apps.address_of(target_.name) == nullptr) {
+bool DaprRequest::route_to_app(const http::RequestHead& head) {
+  const std::string_view own_app_id = api::app_id_of(*context_.view);
+  const bool is_own_app = target_.name == own_app_id;
+  if (!is_own_app && sidecar_.other_apps.address_of(target_.name) == nullptr) {
     fail({.status = 404,
           .code = invocation_failed,
           .message = "there is no app '" + target_.name + "' here: this ringside's app is '" +
-                     std::string(own) + "' (app.id), and dapr.apps has no entry with that name"});
+                     std::string(own_app_id) + "' (app.id), and dapr.apps has no entry with that name"});
     return false;
   }
   route_ = {};
@@ -197,8 +199,8 @@ bool DaprRequest::find_app(const http::RequestHead& head) {
     return false;
   }
   if (found != routes::Found::yes) route_.key.clear();
-  route_.target = is_own ? target_.rest : std::string(head.target);
-  if (!is_own) {
+  route_.target = is_own_app ? target_.rest : std::string(head.target);
+  if (!is_own_app) {
     route_.kind = Route::Kind::local;
     route_.other_app = target_.name;
   } else {
@@ -207,35 +209,35 @@ bool DaprRequest::find_app(const http::RequestHead& head) {
   return true;
 }
 
-void DaprRequest::start(const http::RequestHead& head, bool end) {
-  phase_ = Phase::asked;
-  const bool calls = target_.what == What::call;
-  http::RequestHead& sent = sent_;
+void DaprRequest::start_exchange(const http::RequestHead& head, bool end) {
+  phase_ = Phase::in_exchange;
+  const bool is_actor_call = target_.what == What::call;
+  http::RequestHead& sent = forwarded_head_;
   sent = head;
   std::erase_if(sent.fields, [this](const http::Field& field) { return is_not_forwarded(field, is_rpc_); });
-  if (calls) sent.method = "PUT";
+  if (is_actor_call) sent.method = "PUT";
   if (!route_.other_app.empty()) sent.authority = *sidecar_.other_apps.address_of(route_.other_app);
   if (rpc_) {
     sent.method = rpc_->method;
-    unsent_ = rpc_->body;
+    unsent_body_ = rpc_->body;
     sent.framing = {http::BodyKind::length, rpc_->body.size()};
     for (const auto& [name, value] : rpc_->headers)
       if (!is_not_forwarded({name, value}, false)) sent.fields.push_back({name, value});
-    if (calls && !http::find(sent.fields, http::Name::content_type))
+    if (is_actor_call && !http::find(sent.fields, http::Name::content_type))
       sent.fields.push_back({"Content-Type", "application/octet-stream", http::Name::content_type});
   }
-  if (calls) {
+  if (is_actor_call) {
     if (sent.framing.kind == http::BodyKind::none) sent.framing = {http::BodyKind::length, 0};
     // Actor calls are not idempotent, so a call that may have run is never retried. A call that certainly has
     // not run is still retried.
     sent.fields.push_back({"Ringside-Retry", "0", http::Name::ringside_retry});
     if (!http::find(sent.fields, http::Name::actor_chain)) {
-      chain_ = hex(context_.rng.next(), 16);
-      append_hex(chain_, context_.rng.next(), 16);
-      sent.fields.push_back({"Dapr-Reentrancy-Id", chain_});
+      new_chain_id_ = hex(context_.rng.next(), 16);
+      append_hex(new_chain_id_, context_.rng.next(), 16);
+      sent.fields.push_back({"Dapr-Reentrancy-Id", new_chain_id_});
     }
   }
-  exchange_->start_from_client(sent, route_, *from_, end);
+  exchange_->start_from_client(sent, route_, *client_info_, end);
   if (rpc_) return more_body();
   if (!end) client_.more_body();
 }
@@ -244,50 +246,50 @@ void DaprRequest::start(const http::RequestHead& head, bool end) {
 
 std::size_t DaprRequest::body_room() const {
   switch (phase_) {
-    case Phase::gathering: return limits::stream_window_bytes;
-    case Phase::asked: return is_rpc_ ? 0 : exchange_->body_room();
+    case Phase::receiving_message: return limits::stream_window_bytes;
+    case Phase::in_exchange: return is_rpc_ ? 0 : exchange_->body_room();
     case Phase::none:
-    case Phase::waiting: return 0;
+    case Phase::awaiting_host: return 0;
   }
   return 0;
 }
 
 void DaprRequest::body(std::string_view data) {
-  if (phase_ == Phase::asked) return exchange_->body(data);
-  if (phase_ != Phase::gathering) return;
-  message_ += data;
-  if (message_.size() > prefix_bytes + limits::rpc_message_bytes) fail(too_large("the request"));
+  if (phase_ == Phase::in_exchange) return exchange_->body(data);
+  if (phase_ != Phase::receiving_message) return;
+  rpc_message_ += data;
+  if (rpc_message_.size() > prefix_bytes + limits::rpc_message_bytes) fail(too_large_error("the request"));
 }
 
 void DaprRequest::body_end(const http::Trailers& trailers) {
   body_ended_ = true;
-  if (phase_ == Phase::gathering) return begin_rpc();
-  if (phase_ == Phase::asked && !is_rpc_) exchange_->body_end(trailers);
+  if (phase_ == Phase::receiving_message) return begin_rpc();
+  if (phase_ == Phase::in_exchange && !is_rpc_) exchange_->body_end(trailers);
 }
 
 void DaprRequest::begin_rpc() {
   phase_ = Phase::none;
-  const auto message = unframe(message_);
+  const auto message = unframe(rpc_message_);
   if (!message) return fail(message.error());
   auto rpc = read_rpc(rpc_name_, *message);
   if (!rpc) return fail(rpc.error());
   rpc_ = std::move(*rpc);
   target_ = rpc_->target;
   method_ = rpc_->method;
-  serve(head_.get(), rpc_->body.empty());
+  dispatch(head_.get(), rpc_->body.empty());
 }
 
 void DaprRequest::more_body() {
   if (!rpc_) return client_.more_body();
-  exchange_.send_body(unsent_);
+  exchange_.send_body(unsent_body_);
 }
 
 void DaprRequest::drained() {
-  if (phase_ == Phase::asked) exchange_->reply_drained();
+  if (phase_ == Phase::in_exchange) exchange_->reply_drained();
 }
 
 void DaprRequest::cancel() {
-  timer_.cancel();
+  host_check_timer_.cancel();
   phase_ = Phase::none;
   exchange_.leave();
 }
@@ -307,43 +309,43 @@ void DaprRequest::send_interim(const http::ResponseHead& head) {
 void DaprRequest::send_reply(const http::ResponseHead& head, bool end) {
   const auto error = http::find(head.fields, http::Name::ringside_error);
   is_ringside_error_ = error.has_value();
-  too_deep_ = target_.what == What::call && error == api::row(api::Code::loop).name;
+  is_too_deep_ = target_.what == What::call && error == api::row(api::Code::loop).name;
   buffers_reply_ = is_rpc_ || is_ringside_error_ || (target_.what == What::call && head.status / 100 != 2);
   if (!buffers_reply_) return client_.send_reply(head, end);
   status_ = head.status;
-  if (end) finish();
+  if (end) send_buffered_reply();
 }
 
 void DaprRequest::send_reply_body(std::string_view data) {
   if (!buffers_reply_) return client_.send_reply_body(data);
-  const std::size_t most = status_ / 100 == 2 ? limits::rpc_message_bytes : error_bytes;
+  const std::size_t most = status_ / 100 == 2 ? limits::rpc_message_bytes : quoted_error_bytes;
   is_truncated_ = is_truncated_ || data.size() > most - reply_.size();
   reply_ += data.substr(0, most - reply_.size());
 }
 
 void DaprRequest::send_reply_end(const http::Trailers& trailers) {
   if (!buffers_reply_) return client_.send_reply_end(trailers);
-  finish();
+  send_buffered_reply();
 }
 
 void DaprRequest::abort_reply() {
   if (!buffers_reply_) return client_.abort_reply();
   status_ = 500;
   reply_ = "the response was cut off";
-  finish();
+  send_buffered_reply();
 }
 
 std::size_t DaprRequest::reply_backlog() const {
   return buffers_reply_ ? 0 : client_.reply_backlog();
 }
 
-void DaprRequest::finish() {
+void DaprRequest::send_buffered_reply() {
   if (status_ / 100 == 2 && !is_ringside_error_)
-    return is_truncated_ ? fail(too_large("the response")) : reply_rpc(reply_);
+    return is_truncated_ ? fail(too_large_error("the response")) : reply_rpc(reply_);
   // An error from ActorStorage keeps its status. All other errors are reported as 500.
   const bool is_storage_error = !is_ringside_error_ && target_.what != What::call;
   fail({.status = is_storage_error ? status_ : 500,
-        .code = too_deep_ ? too_deep : error_code(target_.what, method_),
+        .code = is_too_deep_ ? too_deep : error_code(target_.what, method_),
         .message = error_message()});
 }
 
@@ -373,19 +375,19 @@ void DaprRequest::send_metadata() {
       active += (active.empty() ? R"({"type":)" : R"(,{"type":)") + json::quoted(type.name) + R"(,"count":)" +
                 std::to_string(count == counts.end() ? 0 : count->second) + "}";
     }
-  answer(200, R"({"id":)" + json::quoted(api::app_id_of(*context_.view)) + R"(,"runtimeVersion":")" +
-                  std::string(api_version) + R"(","enabledFeatures":[],"components":[],"actors":[)" + active +
-                  R"(],"actorRuntime":{"runtimeStatus":"RUNNING","hostReady":)" +
-                  (app != nullptr ? "true" : "false") + R"(,"activeActors":[)" + active + "]}}");
+  reply_json(200, R"({"id":)" + json::quoted(api::app_id_of(*context_.view)) + R"(,"runtimeVersion":")" +
+                      std::string(api_version) + R"(","enabledFeatures":[],"components":[],"actors":[)" +
+                      active + R"(],"actorRuntime":{"runtimeStatus":"RUNNING","hostReady":)" +
+                      (app != nullptr ? "true" : "false") + R"(,"activeActors":[)" + active + "]}}");
 }
 
-void DaprRequest::answer(int status, std::string json) {
+void DaprRequest::reply_json(int status, std::string json) {
   phase_ = Phase::none;
   send_whole(client_, {.status = status, .body = std::move(json)}, is_head_request_);
 }
 
 void DaprRequest::fail(const Error& error) {
-  if (!is_rpc_) return answer(error.status, to_json(error));
+  if (!is_rpc_) return reply_json(error.status, to_json(error));
   phase_ = Phase::none;
   http::ResponseHead head = rpc_head();
   const std::string status = std::to_string(static_cast<int>(rpc_status(error)));

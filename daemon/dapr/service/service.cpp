@@ -1,5 +1,5 @@
 // Decides which member hosts each Dapr actor, and stores an actor's reminders as delayed messages to itself
-// in its outbox (the key's list of unsent messages).
+// in its outbox (the key's list of unsent messages). A view is a snapshot of the cluster and the app.
 #include "daemon/dapr/service/service.hpp"
 
 #include <map>
@@ -20,7 +20,7 @@ std::unique_ptr<Adapter> Service::make_adapter(Context& context, bool is_first) 
   return std::make_unique<Sidecar>(*this, context, is_first);
 }
 
-void Service::scan(const std::function<void(Actors&, keys::Key&)>& visit) {
+void Service::scan_actors(const std::function<void(Actors&, keys::Key&)>& visit) {
   keys_.scan(keys::Table::List::resident, [&](keys::Table&, keys::Key& key) {
     if (Actors::has_record(key)) visit(shards_[keys_.shard_of(key.hash)], key);
   });
@@ -34,7 +34,7 @@ void Service::on_view(const api::View& view) {
     const std::string former = std::exchange(process_, app->process);
     if (!former.empty() && former != process_) {
       use_all(&Actors::new_process);
-      scan(&Actors::forget);
+      scan_actors(&Actors::forget);
     }
   }
 
@@ -46,7 +46,7 @@ void Service::on_view(const api::View& view) {
   ring_ = view.ring;
   if (ring_->servers().empty()) return;
   const Instant now = Clock::now();
-  scan([&](Actors& actors, keys::Key& key) {
+  scan_actors([&](Actors& actors, keys::Key& key) {
     if (place_of_actor(view, key.name).member.address == view.address) return;
     if (!is_up) actors.abandon(key);
     actors.release(key, now);
@@ -79,7 +79,8 @@ bool has_type_of(const api::View& view, std::string_view key) {
 namespace {
 
 constexpr std::string_view reminder_prefix = "reminder:";
-constexpr WallTime in_outbox{Millis(253'402'300'799'999)};  // the end of the year 9999
+// The due time in an actor's document for a reminder whose details are in the outbox.
+constexpr WallTime in_outbox_placeholder{Millis(253'402'300'799'999)};  // the end of the year 9999
 
 // Returns the messages in the outbox that are reminders, keyed by reminder name.
 std::map<std::string_view, messages::MessagePtr> reminders_in(const messages::OutboxPtr& outbox) {
@@ -105,9 +106,10 @@ std::optional<Document> document_in(const keys::StateSnapshot& snapshot) {
   const auto messages = reminders_in(messages::outbox_of(snapshot.parts));
   for (Reminder& each : document->reminders)
     if (const auto found = messages.find(each.name);
-        found != messages.end() && each.schedule.due == in_outbox)
+        found != messages.end() && each.schedule.due == in_outbox_placeholder)
       each = reminder_in(*found->second).value_or(each);
-  std::erase_if(document->reminders, [](const Reminder& each) { return each.schedule.due == in_outbox; });
+  std::erase_if(document->reminders,
+                [](const Reminder& each) { return each.schedule.due == in_outbox_placeholder; });
   return document;
 }
 
@@ -125,7 +127,7 @@ keys::Change change_to(Document document, const std::string& key, const keys::St
                                        .body = body,
                                        .due = each.due(),
                                        .failures = each.failures}});
-    each = {.name = each.name, .schedule = {.due = in_outbox}};
+    each = {.name = each.name, .schedule = {.due = in_outbox_placeholder}};
   }
   for (const auto& [name, message] : former) change.operations.add(messages::MessageChange{message->id});
   if (document.empty()) return change;

@@ -80,7 +80,7 @@ class Service {
   SlowCalls slow_calls;
 
  private:
-  void scan(const std::function<void(Actors&, keys::Key&)>& visit);  // visits each actor in memory
+  void scan_actors(const std::function<void(Actors&, keys::Key&)>& visit);  // visits each actor in memory
 
   keys::KeyService& keys_;
   const bool is_on_;
@@ -88,6 +88,7 @@ class Service {
   std::deque<Actors> shards_;
   // The app's process, all members' actor types and the ring as of the previous view, kept to detect changes.
   std::string process_, types_;
+  // Whether the app was up in the previous view.
   bool was_up_ = true;
   ring::SnapshotPtr ring_;
 };

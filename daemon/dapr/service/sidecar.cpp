@@ -36,8 +36,8 @@ std::unique_ptr<AdapterRequest> Sidecar::make_request(Downstream& client) {
   return std::make_unique<DaprRequest>(*this, client);
 }
 
-// DestinationStage also acts at members that only pass the request on: it refuses a call if no member hosts the
-// actor.
+// DestinationStage also acts at members that only pass the request on: it refuses a call if no member hosts
+// the actor.
 void Sidecar::choose_stages(FeatureStages& stages) {
   using enum FeatureStages::Position;
   stages.add<DestinationStage>(after_routing, *this, stages.turn_stage());
@@ -60,7 +60,7 @@ void Sidecar::deliver(messages::Delivery& delivery) {
     return send_reminder(delivery, *reminder);
   // Either the document contains complete reminders (from an import) that must now be converted to messages,
   // or it no longer lists this reminder. Rewriting the document handles both cases.
-  store(delivery, [](Document&, WallTime) {});
+  edit_document(delivery, [](Document&, WallTime) {});
 }
 
 // Sends one of this node's own requests to an actor. Each starts a new call chain (Dapr-Reentrancy-Id).
@@ -74,7 +74,7 @@ void Sidecar::call_actor(messages::Delivery& delivery, OwnRequest request, const
   delivery.send(request, std::move(then), "x-daprremindercancel");
 }
 
-void Sidecar::warn_of(const std::string& path, const messages::OwnResult& result) {
+void Sidecar::warn_if_failed(const std::string& path, const messages::OwnResult& result) {
   if (result.end == messages::OwnResult::End::failed && failure_log_throttle_.due(Clock::now()))
     obs::log(obs::Level::warn, "actor_callback_failed", {{"path", path}, {"cause", result.cause}});
 }
@@ -99,12 +99,12 @@ void Sidecar::send_timer(messages::Delivery& delivery, const Actors::Due& due) {
     // doesn't wait for the retry.
     if (!due.activates &&
         (!result.was_not_run() || (result.outcome == messages::OwnResult::Outcome::busy && !due.timer)))
-      warn_of(path, result);
+      warn_if_failed(path, result);
     using End = Actors::End;
     const End end = result.was_not_run()    ? End::undelivered
                     : was_cancelled(result) ? End::cancelled
                                             : End::over;
-    service.use(due.key, [&](Actors& actors) { actors.ended(due, end, context.key_service->now()); });
+    service.use(due.key, [&](Actors& actors) { actors.on_due_ended(due, end, context.key_service->now()); });
     delivery.finish();
   });
 }
@@ -114,8 +114,9 @@ void Sidecar::send_timer(messages::Delivery& delivery, const Actors::Due& due) {
 void Sidecar::send_reminder(messages::Delivery& delivery, const Reminder& reminder) {
   const std::int64_t crashes = delivery.due.message->attempts.crashes, most = reminder.policy.attempts;
   if (crashes > 0 && most > 0 && reminder.failures + crashes >= most)
-    return store(delivery,
-                 [reminder](Document& document, WallTime now) { document.called(reminder, true, now); });
+    return edit_document(delivery, [reminder](Document& document, WallTime now) {
+      document.record_reminder_call(reminder, true, now);
+    });
   const std::string path =
       path_of_key(delivery.due.key) + "/method/remind/" + http::percent_encode(reminder.name);
   delivery.body = reminder_call(reminder);
@@ -124,16 +125,16 @@ void Sidecar::send_reminder(messages::Delivery& delivery, const Reminder& remind
       // Waits as long as an actor's turn may last. An earlier timeout would repeat a call that is only slow.
       .timeout = turn_factor * context.config.forward.timeout};
   call_actor(delivery, request, path, [this, &delivery, reminder, path](const messages::OwnResult& result) {
-    warn_of(path, result);
+    warn_if_failed(path, result);
     // An attempt that certainly did not reach the app doesn't count against the reminder's failure policy.
     // Neither does an app crash, unless a retry that runs alone shows that this reminder caused it.
     if (result.end == messages::OwnResult::End::stale) return delivery.finish();
     if (result.was_not_run() || result.end == messages::OwnResult::End::moved ||
         result.outcome == messages::OwnResult::Outcome::app_ended)
       return delivery.finish(result);
-    store(delivery, [reminder, result](Document& document, WallTime now) {
+    edit_document(delivery, [reminder, result](Document& document, WallTime now) {
       const bool succeeded = result.end == messages::OwnResult::End::done;
-      if (document.called(reminder, succeeded, now) && succeeded && was_cancelled(result))
+      if (document.record_reminder_call(reminder, succeeded, now) && succeeded && was_cancelled(result))
         document.remove_reminder(reminder.name);
     });
   });
@@ -141,7 +142,7 @@ void Sidecar::send_reminder(messages::Delivery& delivery, const Reminder& remind
 
 // Applies `edit` to the actor's document, marks the delivery's message as delivered in the same write, and
 // finishes the delivery.
-void Sidecar::store(messages::Delivery& delivery, std::function<void(Document&, WallTime)> edit) {
+void Sidecar::edit_document(messages::Delivery& delivery, std::function<void(Document&, WallTime)> edit) {
   const auto change = [this, &due = delivery.due, edit](const keys::StateSnapshot& snapshot) {
     keys::Change result;
     if (auto document = document_in(snapshot)) {

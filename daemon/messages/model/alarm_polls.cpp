@@ -9,36 +9,39 @@
 namespace ringside::messages {
 
 void AlarmPolls::tick(Now now, const ring::Slices& slices, Instant next_due) {
-  const bool has_gained = (slices & ~std::exchange(slices_, slices)).any();
+  const bool has_new_slices = (slices & ~std::exchange(slices_, slices)).any();
   if (slices.none()) return;
   // The current scan starts over if there are new slices, after a failure or a stall, and if the clock was
   // set back.
   const WallTime until = now.wall + limits::alarm_ahead;
-  if (has_gained || covered_ < now.wall || covered_ > until + limits::alarm_poll) covered_ = now.wall;
-  if (!current_ && covered_ < until) current_ = {slices, std::exchange(covered_, until), until};
+  if (has_new_slices || covered_until_ < now.wall || covered_until_ > until + limits::alarm_poll)
+    covered_until_ = now.wall;
+  if (!current_scan_ && covered_until_ < until)
+    current_scan_ = {slices, std::exchange(covered_until_, until), until};
 
-  swept_pages_ = has_gained || !is_slow_ ? 0 : std::max(0, swept_pages_ - 10);
-  if (sweep_ || swept_pages_ > 0) return;
+  excess_sweep_pages_ = has_new_slices || !is_sweep_throttled_ ? 0 : std::max(0, excess_sweep_pages_ - 10);
+  if (sweep_ || excess_sweep_pages_ > 0) return;
   if (!next_sweep_ || next_due > now.steady)
-    next_sweep_ = {now.steady, current_ ? std::min(current_->from, now.wall) : now.wall};
+    next_sweep_ = {now.steady, current_scan_ ? std::min(current_scan_->from, now.wall) : now.wall};
   if (next_due > next_sweep_->steady) sweep_ = {slices, {}, std::exchange(next_sweep_, std::nullopt)->wall};
 }
 
 std::optional<keys::AlarmScan> AlarmPolls::next(std::size_t untried) {
-  if (reading_ != Reading::nothing) return std::nullopt;
-  if (current_ && untried < 2 * limits::alarms_untried) {
-    reading_ = Reading::current;
-    return current_;
+  if (scan_in_flight_ != ScanInFlight::nothing) return std::nullopt;
+  if (current_scan_ && untried < 2 * limits::alarms_untried) {
+    scan_in_flight_ = ScanInFlight::current;
+    return current_scan_;
   }
   if (!sweep_ || untried >= limits::alarms_untried) return std::nullopt;
-  reading_ = Reading::sweep;
-  ++swept_pages_;
+  scan_in_flight_ = ScanInFlight::sweep;
+  ++excess_sweep_pages_;
   return sweep_;
 }
 
 void AlarmPolls::read(const keys::AlarmPage& page) {
-  RINGSIDE_ASSERT(reading_ != Reading::nothing);
-  auto& scan = std::exchange(reading_, Reading::nothing) == Reading::sweep ? sweep_ : current_;
+  RINGSIDE_ASSERT(scan_in_flight_ != ScanInFlight::nothing);
+  auto& scan =
+      std::exchange(scan_in_flight_, ScanInFlight::nothing) == ScanInFlight::sweep ? sweep_ : current_scan_;
   if (page.last)
     scan->after = page.last;
   else
@@ -47,7 +50,7 @@ void AlarmPolls::read(const keys::AlarmPage& page) {
 
 void AlarmPolls::failed() {
   read({});
-  covered_ = {};
+  covered_until_ = {};
 }
 
 }  // namespace ringside::messages

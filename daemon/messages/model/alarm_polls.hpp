@@ -33,20 +33,20 @@ class AlarmPolls {
   // Every sweep wastes effort reading the keys whose messages are paused. So while there may be such
   // messages, sweeps are limited to an average of ten pages per poll. Call when the paused paths change.
   void set_slow(bool is_slow) {
-    is_slow_ = is_slow;
-    swept_pages_ = 0;
+    is_sweep_throttled_ = is_slow;
+    excess_sweep_pages_ = 0;
   }
 
  private:
-  enum class Reading : std::uint8_t { nothing, sweep, current };
+  enum class ScanInFlight : std::uint8_t { nothing, sweep, current };
 
   std::optional<keys::AlarmScan> sweep_,
-      current_;  // the next page of each scan; nullopt: that scan is complete
-  Reading reading_ = Reading::nothing;
+      current_scan_;  // the next page of each scan; nullopt: that scan is complete
+  ScanInFlight scan_in_flight_ = ScanInFlight::nothing;
   ring::Slices slices_;
-  bool is_slow_ = false;
-  int swept_pages_ = 0;  // pages read in excess of that average
-  WallTime covered_{};   // the current scans have covered slices_ until this time
+  bool is_sweep_throttled_ = false;
+  int excess_sweep_pages_ = 0;  // pages read in excess of that average
+  WallTime covered_until_{};    // the current scans have covered slices_ until this time
   // The next sweep will cover alarms up to `wall`. Those that have already been read have timers that are due
   // by `steady`.
   std::optional<Now> next_sweep_;

@@ -9,7 +9,7 @@
 
 namespace ringside::messages {
 
-Instant DeliveryLimiter::after_earlier_isolated_retries(const Entry& isolated_retry) const {
+Instant DeliveryLimiter::earliest_start_after_isolated_retries(const Entry& isolated_retry) const {
   Instant at{};
   for (auto earlier = entries_.begin(); &*earlier != &isolated_retry; ++earlier) {
     if (earlier->kind == Kind::usual) continue;
@@ -20,9 +20,9 @@ Instant DeliveryLimiter::after_earlier_isolated_retries(const Entry& isolated_re
   return at;
 }
 
-Instant DeliveryLimiter::after_other_kind(const Entry& entry) const {
+Instant DeliveryLimiter::earliest_start_after_other_kind(const Entry& entry) const {
   const bool is_usual = entry.kind == Kind::usual;
-  Instant at = is_usual ? Instant() : next_isolated_retry_;
+  Instant at = is_usual ? Instant() : next_isolated_retry_at_;
   for (const Entry& other : entries_) {
     if ((other.kind == Kind::usual) == is_usual || other.number == 0 || other.number > entry.number) continue;
     if (other.began == never || other.kind == Kind::last_isolated) return never;
@@ -35,28 +35,30 @@ Instant DeliveryLimiter::enter(Entry& entry, Instant now) {
   RINGSIDE_ASSERT(entry.began == never);
   if (!entry.is_linked()) {
     entries_.push_back(entry);
-    isolated_retries_ += entry.kind != Kind::usual;
-    ++waiting_;
+    isolated_retry_count_ += entry.kind != Kind::usual;
+    ++waiting_count_;
   }
-  if (const Instant at = entry.kind == Kind::usual ? now : after_earlier_isolated_retries(entry); at > now)
+  if (const Instant at = entry.kind == Kind::usual ? now : earliest_start_after_isolated_retries(entry);
+      at > now)
     return at;
   if (entry.number == 0) entry.number = ++last_number_;
-  if (const Instant at = isolated_retries_ == 0 ? now : after_other_kind(entry); at > now) return at;
+  if (const Instant at = isolated_retry_count_ == 0 ? now : earliest_start_after_other_kind(entry); at > now)
+    return at;
   entry.began = now;
-  --waiting_;
+  --waiting_count_;
   return now;
 }
 
 void DeliveryLimiter::leave(Entry& entry) {
   entries_.erase(entries_.iterator_to(entry));
-  isolated_retries_ -= entry.kind != Kind::usual;
-  waiting_ -= entry.began == never;
+  isolated_retry_count_ -= entry.kind != Kind::usual;
+  waiting_count_ -= entry.began == never;
   entry.began = never;
   entry.number = 0;
 }
 
 void DeliveryLimiter::app_has_ended(Instant now) {
-  next_isolated_retry_ = now + limits::isolated_retry_pause;
+  next_isolated_retry_at_ = now + limits::isolated_retry_pause;
 }
 
 }  // namespace ringside::messages

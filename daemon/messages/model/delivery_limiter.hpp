@@ -16,6 +16,7 @@
 
 namespace ringside::messages {
 
+// A delivery is the request that carries a stored message to its receiving key.
 class DeliveryLimiter {
  public:
   enum class Kind : std::uint8_t { usual, first_isolated, second_isolated, last_isolated };
@@ -37,17 +38,17 @@ class DeliveryLimiter {
   // Delays the next isolated retry, which could otherwise be blamed for the crash that has just happened.
   void app_has_ended(Instant now);
 
-  [[nodiscard]] bool has_waiting() const { return waiting_ > 0; }
+  [[nodiscard]] bool has_waiting() const { return waiting_count_ > 0; }
   [[nodiscard]] const boost::intrusive::list<Entry>& entries() const { return entries_; }
 
  private:
-  [[nodiscard]] Instant after_earlier_isolated_retries(const Entry& isolated_retry) const;
-  [[nodiscard]] Instant after_other_kind(const Entry&) const;
+  [[nodiscard]] Instant earliest_start_after_isolated_retries(const Entry& isolated_retry) const;
+  [[nodiscard]] Instant earliest_start_after_other_kind(const Entry&) const;
 
   boost::intrusive::list<Entry> entries_;  // in arrival order
-  std::size_t isolated_retries_ = 0, waiting_ = 0;
+  std::size_t isolated_retry_count_ = 0, waiting_count_ = 0;
   std::uint64_t last_number_ = 0;
-  Instant next_isolated_retry_{};
+  Instant next_isolated_retry_at_{};
 };
 
 }  // namespace ringside::messages

@@ -12,7 +12,7 @@
 namespace ringside::messages {
 namespace {
 
-std::int64_t take_figure(std::string_view& text) {
+std::int64_t take_next_number(std::string_view& text) {
   return integer_or(take_until(text, ','), 0);
 }
 
@@ -28,13 +28,13 @@ std::string to_string(const Attempts& attempts) {
 }
 
 Attempts parse_attempts(std::string_view text) {
-  return {static_cast<PoisonStatus>(take_figure(text)),
-          take_figure(text),
-          take_figure(text),
-          Millis(take_figure(text)),
-          WallTime(Millis(take_figure(text))),
-          take_figure(text),
-          WallTime(Millis(take_figure(text)))};
+  return {static_cast<PoisonStatus>(take_next_number(text)),
+          take_next_number(text),
+          take_next_number(text),
+          Millis(take_next_number(text)),
+          WallTime(Millis(take_next_number(text))),
+          take_next_number(text),
+          WallTime(Millis(take_next_number(text)))};
 }
 
 const MessageOptions& Message::options() const {
@@ -55,9 +55,9 @@ void Message::set_options(MessageOptions given) {
 std::size_t Message::bytes() const {
   std::size_t sum = sizeof(Message) + receiver.size() + name.size() + target.size() + trace.size() +
                     body->bytes().size() + body->type().size();
-  if (const MessageOptions* const own = own_options.get())
-    sum += sizeof(*own) + own->cron.size() + own->on_dead.size() + own->tracestate.size() +
-           own->baggage.size() + own->event.size();
+  if (const MessageOptions* const given = own_options.get())
+    sum += sizeof(*given) + given->cron.size() + given->on_dead.size() + given->tracestate.size() +
+           given->baggage.size() + given->event.size();
   return sum;
 }
 
@@ -128,7 +128,7 @@ Message alarm_of(std::string_view key, WallTime time, const keys::ValuePtr& alar
                 .trace = std::string(take_until(rest, '\n')),
                 .due = time};
   if (rest.empty()) return alarm;
-  alarm.due = std::max(time, WallTime(Millis(take_figure(rest))));
+  alarm.due = std::max(time, WallTime(Millis(take_next_number(rest))));
   alarm.attempts = parse_attempts(rest);
   alarm.failures = alarm.attempts.crashes;
   if (alarm.failures > 0) alarm.cause = "app_ended";

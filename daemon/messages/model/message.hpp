@@ -87,6 +87,7 @@ struct Message {
   [[nodiscard]] std::string_view order_key() const;
   [[nodiscard]] bool is_alarm() const { return id.low == 0; }
   [[nodiscard]] bool is_dead() const { return due == WallTime{}; }
+  // When the message first became due, ignoring postponements because its receiver was busy.
   [[nodiscard]] WallTime due_since() const {
     return attempts.waits_since == WallTime{} ? due : attempts.waits_since;
   }
@@ -96,17 +97,20 @@ struct Message {
   // The id that the API shows. The id of any repetition refers to the whole schedule, so the handle of a
   // detached repetition differs from its id in the last bit.
   [[nodiscard]] keys::RepeatId handle() const { return {id.high, id.low - is_detached}; }
+  // Whether `other` refers to this message, or to any repetition of its schedule.
   [[nodiscard]] bool has_handle(keys::RepeatId other) const {
     return is_detached ? handle() == other : id.low == other.low;
   }
   // The name of the message that notifies MessageOptions::on_dead when this message is dead-lettered.
   [[nodiscard]] std::string notice_name() const { return std::string(notice_prefix) + to_string(handle()); }
+  // Whether this message takes the place of `former`, because they have the same name and receiver.
   [[nodiscard]] bool replaces(const Message& former) const;
+  // Whether it replaces `former`, and also repeats with the same interval or cron expression.
   [[nodiscard]] bool has_schedule_of(const Message& former) const;
 
   // Each of these returns a modified copy that replaces this message.
-  [[nodiscard]] Message as_dead_letter() const;  // the dead letter, with its schedule removed
-  [[nodiscard]] Message retried(WallTime now) const;
+  [[nodiscard]] Message as_dead_letter() const;       // the dead letter, with its schedule removed
+  [[nodiscard]] Message retried(WallTime now) const;  // due now, with its failures forgotten
   [[nodiscard]] std::optional<Message> next_repetition(WallTime now) const;  // nullopt: it does not repeat
 };
 using MessagePtr = std::shared_ptr<const Message>;

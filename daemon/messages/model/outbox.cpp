@@ -15,7 +15,7 @@ std::int64_t dead_number(keys::RepeatId id) {
   return first_dead_number | static_cast<std::int64_t>(id.low >> 2 ^ id.high >> 2);
 }
 
-OutboxPtr Outbox::finish(std::unique_ptr<Outbox> outbox) {
+OutboxPtr Outbox::seal(std::unique_ptr<Outbox> outbox) {
   if (outbox->messages.empty() && outbox->dead == 0 && outbox->dead_changes.empty()) return nullptr;
   outbox->bytes = 0;
   for (const MessagePtr& message : outbox->messages) outbox->bytes += message->bytes();
@@ -27,7 +27,7 @@ OutboxPtr Outbox::make(std::vector<MessagePtr> ascending, std::int64_t dead, key
   outbox->messages = std::move(ascending);
   outbox->dead = dead;
   outbox->last_dead_removal = version;
-  return finish(std::move(outbox));
+  return seal(std::move(outbox));
 }
 
 OutboxPtr Outbox::with(const OutboxPtr& before, std::span<const MessageChange> changes, WallTime now,
@@ -35,7 +35,7 @@ OutboxPtr Outbox::with(const OutboxPtr& before, std::span<const MessageChange> c
   auto outbox = before ? std::make_unique<Outbox>(*before) : std::make_unique<Outbox>();
   if (!before) outbox->last_dead_removal = version;
   for (const MessageChange& change : changes) outbox->apply(change, now, version);
-  return finish(std::move(outbox));
+  return seal(std::move(outbox));
 }
 
 OutboxPtr Outbox::after_delivery(const OutboxPtr& before, const Message& message, WallTime now,
@@ -44,14 +44,15 @@ OutboxPtr Outbox::after_delivery(const OutboxPtr& before, const Message& message
   std::erase_if(outbox->delivered_, [stored](const auto& each) { return each.second <= stored; });
   outbox->delivered_.emplace_back(message.id, version);
   outbox->apply({message.handle(), message.next_repetition(now)}, now, version);
-  return finish(std::move(outbox));
+  return seal(std::move(outbox));
 }
 
 void Outbox::apply(const MessageChange& change, WallTime now, keys::Version version) {
   if (change.dead_since) {
-    if (change_dead({change.id, nullptr, version}) && change.message) append(*change.message, now);
+    if (record_dead_letter_change({change.id, nullptr, version}) && change.message)
+      append(*change.message, now);
   } else if (!change.id) {
-    add(*change.message, now);
+    add_or_replace_by_name(*change.message, now);
   } else if (change.message) {
     replace(*change.message, change.id, now, version);
   } else {
@@ -72,7 +73,7 @@ keys::PartPtr Outbox::trimmed(const keys::Parts&, keys::Version stored) const {
   if (dead_changes.empty()) return this;
   auto outbox = std::make_unique<Outbox>(*this);
   std::erase_if(outbox->dead_changes, [stored](const DeadChange& each) { return each.version <= stored; });
-  return finish(std::move(outbox));
+  return seal(std::move(outbox));
 }
 
 // Numbers are based on the clock, so that they can't collide with leftover messages if another program has
@@ -85,7 +86,7 @@ void Outbox::append(Message message, WallTime now) {
 
 // Declaring an existing schedule again only updates its request. The schedule keeps its due time and failure
 // count.
-void Outbox::add(Message message, WallTime now) {
+void Outbox::add_or_replace_by_name(Message message, WallTime now) {
   if (message.name.empty()) return append(std::move(message), now);
   for (MessagePtr& former : messages) {
     if (!message.has_schedule_of(*former)) continue;
@@ -114,12 +115,12 @@ void Outbox::replace(Message message, keys::RepeatId id, WallTime now, keys::Ver
     messages.erase(at);
   }
   message.number = dead_number(id);
-  change_dead({id, std::make_shared<const Message>(message.as_dead_letter()), version});
+  record_dead_letter_change({id, std::make_shared<const Message>(message.as_dead_letter()), version});
 }
 
 // Returns false if the dead letter has already been removed, which can happen if one turn makes several
 // calls.
-bool Outbox::change_dead(DeadChange change) {
+bool Outbox::record_dead_letter_change(DeadChange change) {
   if (const auto at = std::ranges::find(dead_changes, change.id, &DeadChange::id); at != dead_changes.end()) {
     if (!at->message && !change.message) return false;
     dead_changes.erase(at);
@@ -174,13 +175,14 @@ bool has_room(const OutboxPtr& outbox, std::span<const MessageChange> changes, s
     return true;  // the changes fit even if they replace no message
   // Events don't count. Otherwise a burst of them could fill the outbox and leave their handlers unable to
   // send anything.
-  const auto use_of = [](const OutboxPtr& of) {
+  const auto count_and_bytes_of = [](const OutboxPtr& of) {
     std::pair<std::size_t, std::size_t> use;
     for (const MessagePtr& message : messages_of(of))
       if (message->options().event.empty()) use = {use.first + 1, use.second + message->bytes()};
     return use;
   };
-  const auto before = use_of(outbox), after = use_of(Outbox::with(outbox, changes, {}));
+  const auto before = count_and_bytes_of(outbox),
+             after = count_and_bytes_of(Outbox::with(outbox, changes, {}));
   return after.first <= std::max(before.first, factor * limits::outbox_messages) &&
          after.second <= std::max(before.second, factor * limits::outbox_bytes);
 }
@@ -189,10 +191,12 @@ bool can_remove_all(const OutboxPtr& outbox, std::span<const MessageChange> chan
   return std::ranges::all_of(changes, [&](const MessageChange& change) {
     if (change.id == alarm_id(keys::time_of(change.id))) return true;
     if (change.dead_since) return outbox && outbox->last_dead_removal <= *change.dead_since;
-    const auto is_it = [&change](const auto& message) { return message && message->has_handle(change.id); };
-    return change.message || std::ranges::any_of(messages_of(outbox), is_it) ||
+    const auto is_removed_message = [&change](const auto& message) {
+      return message && message->has_handle(change.id);
+    };
+    return change.message || std::ranges::any_of(messages_of(outbox), is_removed_message) ||
            std::ranges::any_of(changes, [&](const MessageChange& each) {
-             return (!each.id || each.dead_since) && is_it(each.message);
+             return (!each.id || each.dead_since) && is_removed_message(each.message);
            });
   });
 }

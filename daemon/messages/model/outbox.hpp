@@ -56,27 +56,30 @@ class Outbox final : public keys::Part {
   [[nodiscard]] static OutboxPtr after_delivery(const OutboxPtr&, const Message&, WallTime now, keys::Version,
                                                 keys::Version stored);
 
-  [[nodiscard]] std::size_t cached_bytes() const override;
+  [[nodiscard]] std::size_t cached_bytes() const override;  // counts towards state.memory
   // Drops the `dead_changes` that have been stored.
   [[nodiscard]] keys::PartPtr trimmed(const keys::Parts&, keys::Version stored) const override;
+  // The number of messages that erasing the key would discard.
   [[nodiscard]] std::int64_t undelivered() const override { return std::ssize(messages) + dead; }
   // For a message that the store still has: whether it is gone because it was delivered, rather than
   // cancelled.
   [[nodiscard]] bool was_delivered(keys::RepeatId) const;
 
-  std::vector<MessagePtr> messages;  // the live messages, sorted by Message::number
-  std::size_t bytes = 0;             // memory used by `messages`
-  std::int64_t dead = 0;
+  std::vector<MessagePtr> messages;      // the live messages, sorted by Message::number
+  std::size_t bytes = 0;                 // memory used by `messages`
+  std::int64_t dead = 0;                 // the number of dead letters
   std::vector<DeadChange> dead_changes;  // changes not stored yet; only the last one for each id
   keys::Version last_dead_removal{};     // no version after this one has removed a dead letter
 
  private:
-  [[nodiscard]] static OutboxPtr finish(std::unique_ptr<Outbox>);
+  // Computes `bytes` and makes the outbox immutable. Returns null if it is empty.
+  [[nodiscard]] static OutboxPtr seal(std::unique_ptr<Outbox>);
   void apply(const MessageChange&, WallTime now, keys::Version);
   void append(Message, WallTime now);
-  void add(Message, WallTime now);
+  void add_or_replace_by_name(Message, WallTime now);
   void replace(Message, keys::RepeatId id, WallTime now, keys::Version);
-  bool change_dead(DeadChange);
+  // Returns false if the change removes a dead letter that has already been removed.
+  bool record_dead_letter_change(DeadChange);
 
   // Delivered messages whose removal may not be stored yet, each with the row version that removes it.
   std::vector<std::pair<keys::RepeatId, keys::Version>> delivered_;

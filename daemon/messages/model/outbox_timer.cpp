@@ -13,7 +13,7 @@ namespace ringside::messages {
 // Sets the timer to fire no later than `latest`. A timer that is already queued for an earlier time keeps its
 // position, so an overdue timer can't overtake those that are already waiting.
 void OutboxTimer::set_no_later_than(Instant latest) {
-  if (!pause_.alarm) latest = std::max(latest, pause_.until);
+  if (!backoff_.alarm) latest = std::max(latest, backoff_.until);
   if (!is_checking_row_ && (!queued() || latest < at())) set(latest);
 }
 
@@ -22,29 +22,29 @@ void OutboxTimer::set_no_later_than(Instant latest) {
 // and that must not cause a read each time.
 void OutboxTimer::listed(WallTime due, Now now) {
   keys::Key& record = key();
-  const bool is_repeat = std::exchange(listed_, due) == due;
+  const bool is_repeat = std::exchange(listed_due_, due) == due;
   if (record.known &&
       (record.has_unstored() || due == record.row.alarm || due == next_due(outbox_of(record.row.parts))))
-    return plan(now);
+    return set_for_next_message(now);
   record.invalidate_cache();
   if (record.known || !is_repeat) set_no_later_than(now.steady + std::max(due - now.wall, Millis::zero()));
 }
 
 void OutboxTimer::stored(Now now) {
-  if (!pause_.alarm) pause_ = {};
-  plan(now);
+  if (!backoff_.alarm) backoff_ = {};
+  set_for_next_message(now);
 }
 
 // A message isn't delivered until it is stored, because the change that sent it may still be dropped. The
 // same goes for a cancellation, so a cancelled message holds back the messages after it until the
 // cancellation is stored.
-OutboxTimer::Next OutboxTimer::next(Now now) const {
+OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now) const {
   const keys::Key& record = key();
   const OutboxPtr outbox = outbox_of(record.row.parts), stored_outbox = outbox_of(record.stored_parts());
   const PausedPathsPtr paused = context_.paused();
   const auto to_others =
       std::ssize(in_flight_) - std::ranges::count(in_flight_, record.name, &Message::receiver);
-  const auto is_free = [&](const std::string& receiver) {
+  const auto has_capacity_for = [&](const std::string& receiver) {
     return (std::cmp_less(to_others, limits::outbox_in_flight) || receiver == record.name) &&
            std::ranges::find(in_flight_, receiver, &Message::receiver) == in_flight_.end();
   };
@@ -62,16 +62,17 @@ OutboxTimer::Next OutboxTimer::next(Now now) const {
     const auto at = std::ranges::lower_bound(stored, message.number, {}, &Message::number);
     return at != stored.end() && (*at)->id == message.id;
   };
-  Next first;
-  if (const WallTime alarm = record.row.alarm; alarm != WallTime{} && is_free(record.name))
+  NextMessage first;
+  if (const WallTime alarm = record.row.alarm; alarm != WallTime{} && has_capacity_for(record.name))
     first.at = std::max(time_of(alarm_due(record.row)),
-                        pause_.alarm == alarm_id(alarm) ? pause_.until : Instant::min());
+                        backoff_.alarm == alarm_id(alarm) ? backoff_.until : Instant::min());
   for_each_ready(outbox, [&](const MessagePtr& message) {
     const bool is_urgent = message->due <= now.wall && context_.events.is_urgent(*message);
     const Instant at = is_urgent ? Instant::min() : time_of(message->due);
     if (paused->has(message->path()))
       first.has_paused = true;
-    else if (at < first.at && is_free(message->receiver) && !is_blocked(*message) && is_stored(*message))
+    else if (at < first.at && has_capacity_for(message->receiver) && !is_blocked(*message) &&
+             is_stored(*message))
       first = {at, message, first.has_paused};
   });
   return first;
@@ -80,9 +81,9 @@ OutboxTimer::Next OutboxTimer::next(Now now) const {
 // A message that is due more than limits::alarm_ahead from now usually needs no timer, because a later poll
 // of the store will find it. But a poll only sees each key's first message, so the timer is set anyway if a
 // delivery is running, has failed or is paused.
-void OutboxTimer::plan(Now now) {
-  if (pause_.alarm && pause_.alarm != alarm_id(key().row.alarm)) pause_ = {};
-  const Next first = next(now);
+void OutboxTimer::set_for_next_message(Now now) {
+  if (backoff_.alarm && backoff_.alarm != alarm_id(key().row.alarm)) backoff_ = {};
+  const NextMessage first = choose_next_message(now);
   const Instant due = first.at == Instant::min() ? urgent_time : std::max(first.at, now.steady);
   if (queued() && due > std::max(at(), now.steady)) cancel();
   if (due != never &&
@@ -94,7 +95,7 @@ std::optional<keys::FiredTimer> OutboxTimer::fire(Now) {
   // The delivery would only wait for the handover, while occupying a slot that other keys could use.
   if (key().handover == keys::Handover::awaited) {
     awaits_release_ = true;
-    recount(true);
+    update_counts(true);
     return std::nullopt;
   }
   is_checking_row_ = true;
@@ -103,11 +104,11 @@ std::optional<keys::FiredTimer> OutboxTimer::fire(Now) {
 
 void OutboxTimer::resume(Now now) {
   awaits_release_ = false;
-  listed_ = {};  // or this could be mistaken for a repeated listing, which is ignored
+  listed_due_ = {};  // or this could be mistaken for a repeated listing, which is ignored
   listed(now.wall, now);
 }
 
-void OutboxTimer::recount(bool is_kept) {
+void OutboxTimer::update_counts(bool is_kept) {
   const bool has_work = is_kept && (!awaits_release_ || is_busy());
   std::atomic<std::size_t>* const count = !has_work      ? nullptr
                                           : has_failed() ? &context_.failing
@@ -121,16 +122,16 @@ void OutboxTimer::recount(bool is_kept) {
 MessagePtr OutboxTimer::claim(Now now) {
   RINGSIDE_ASSERT(is_checking_row_ && key().known);
   is_checking_row_ = false;
-  const Next first = next(now);
+  const NextMessage first = choose_next_message(now);
   MessagePtr message = first.at > now.steady ? nullptr : first.message;
   if (first.at <= now.steady && !message) {
     Message alarm = alarm_of(key().name, key().row.alarm, key().row.alarm_trace);
-    if (pause_.alarm == alarm.id) alarm.failures = pause_.failures;
+    if (backoff_.alarm == alarm.id) alarm.failures = backoff_.failures;
     alarm.attempts.runs = std::max(alarm.attempts.runs, alarm.failures);
     message = std::make_shared<const Message>(std::move(alarm));
   }
   if (message) in_flight_.push_back(message);
-  plan(now);
+  set_for_next_message(now);
   return message;
 }
 
@@ -144,14 +145,14 @@ void OutboxTimer::ended(const Due& due, DueEnd end, Now now) {
   if (end == DueEnd::elsewhere) return;
   if (end == DueEnd::failed) {
     const keys::RepeatId alarm = message && message->is_alarm() ? message->id : keys::RepeatId();
-    const std::int64_t failures = pause_.alarm == alarm ? pause_.failures + 1 : 1;
-    pause_ = {alarm, failures,
-              now.steady + (due.pause > Millis::zero() ? due.pause : backoff_after(failures))};
+    const std::int64_t failures = backoff_.alarm == alarm ? backoff_.failures + 1 : 1;
+    backoff_ = {alarm, failures,
+                now.steady + (due.pause > Millis::zero() ? due.pause : backoff_after(failures))};
     cancel();
   } else if (message && message->id == alarm_id(key().row.alarm)) {
-    pause_ = {message->id, 0, now.steady + limits::alarm_poll};  // the handler has echoed Ringside-Alarm
+    backoff_ = {message->id, 0, now.steady + limits::alarm_poll};  // the handler has echoed Ringside-Alarm
   }
-  if (message && key().known) return plan(now);
+  if (message && key().known) return set_for_next_message(now);
   set_no_later_than(now.steady);
 }
 

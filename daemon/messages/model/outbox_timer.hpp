@@ -61,41 +61,43 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
   [[nodiscard]] MessagePtr claim(Now);
   void ended(const Due&, DueEnd, Now);  // ends a delivery, or ends a check without calling claim()
 
+  // Whether a check or a delivery (the request that carries a message) is in progress.
   [[nodiscard]] bool is_busy() const { return is_checking_row_ || !in_flight_.empty(); }
   [[nodiscard]] std::span<const MessagePtr> in_flight() const { return in_flight_; }
-  [[nodiscard]] bool has_failed() const { return pause_.failures > 0; }
+  [[nodiscard]] bool has_failed() const { return backoff_.failures > 0; }
 
   // The timer came due while the key's former owner was still using the key. It stays idle until resume().
   [[nodiscard]] bool awaits_release() const { return awaits_release_; }
   void resume(Now);
+  // Called when the timer is due. Starts a check, or returns nullopt if the key awaits its release.
   std::optional<keys::FiredTimer> fire(Now) override;
 
   // Updates the timer's share of the counts in TimerContext. Pass false before destroying it.
-  void recount(bool is_kept);
+  void update_counts(bool is_kept);
   [[nodiscard]] bool counts_as_failing() const { return counted_in_ == &context_.failing; }
 
  private:
-  struct Next {
+  struct NextMessage {
     Instant at = never;
     MessagePtr message{};     // null: the alarm
     bool has_paused = false;  // a message was skipped because its path is paused
   };
-  struct Pause {
+  struct Backoff {
     keys::RepeatId alarm{};  // the alarm that is backing off; zero: all of the key's messages are
     std::int64_t failures = 0;
     Instant until{};
   };
 
-  [[nodiscard]] Next next(Now) const;
-  void plan(Now);  // sets the timer for the next message
+  [[nodiscard]] NextMessage choose_next_message(Now) const;
+  void set_for_next_message(Now);  // sets the timer for the next message
   void set_no_later_than(Instant);
 
   TimerContext& context_;
-  std::atomic<std::size_t>* counted_in_ = nullptr;
+  std::atomic<std::size_t>* counted_in_ = nullptr;  // the TimerContext counter that includes this timer
   bool is_checking_row_ = false, awaits_release_ = false;
   std::vector<MessagePtr> in_flight_;
-  WallTime listed_{};  // the due time that a poll of the store has reported
-  Pause pause_;
+  WallTime listed_due_{};  // the due time that a poll of the store has reported
+  Backoff backoff_;
 };
 
 }  // namespace ringside::messages

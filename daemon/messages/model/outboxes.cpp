@@ -49,7 +49,7 @@ bool Outboxes::apply(keys::Draft& draft) const {
   keys::Commit* const commit = draft.commit;
   if (commit != nullptr && (!changes.empty() || commit->change.erases)) {
     if (is_stale(draft, changes)) return false;
-    abort_cancelled(draft, changes);
+    abort_cancelled_deliveries(draft, changes);
     // A change with the alarm's id updates the alarm's attempts.
     for (const MessageChange& each : changes)
       if (each.message && each.id && each.id == alarm_id(commit->alarm))
@@ -64,7 +64,7 @@ bool Outboxes::apply(keys::Draft& draft) const {
   return true;
 }
 
-void Outboxes::abort_cancelled(keys::Draft& draft, std::span<const MessageChange> changes) const {
+void Outboxes::abort_cancelled_deliveries(keys::Draft& draft, std::span<const MessageChange> changes) const {
   keys::Commit& commit = *draft.commit;
   const std::string& key = commit.key.name;
   const auto abort = [&](const Message& message) {
@@ -108,14 +108,15 @@ std::string Outboxes::add_usage(keys::TurnUsage& used, const keys::Operations& o
 
 // Calls `use` with the key's timer, creating the timer if necessary. Afterwards the timer is kept only if it
 // is still needed, so this may remove the key's record.
-void Outboxes::use_timer(keys::Table& table, keys::Key& key, const std::function<void(OutboxTimer&)>& use) {
+void Outboxes::with_timer(keys::Table& table, keys::Key& key, const std::function<void(OutboxTimer&)>& use) {
   OutboxTimer* timer = key.attached<OutboxTimer>();
   if (timer == nullptr)
-    timer = &table.attach(key, std::make_unique<OutboxTimer>(table.timers(), key, timers_));
+    timer = &table.attach(key, std::make_unique<OutboxTimer>(table.timers(), key, timer_context_));
   use(*timer);
-  const bool has_room = !timer->has_failed() || timers_.failing - timer->counts_as_failing() < failing_max_;
+  const bool has_room =
+      !timer->has_failed() || timer_context_.failing - timer->counts_as_failing() < failing_max_;
   const bool is_kept = timer->is_busy() || timer->awaits_release() || (timer->queued() && has_room);
-  timer->recount(is_kept);
+  timer->update_counts(is_kept);
   if (!is_kept) table.detach(key, *timer);
 }
 
@@ -124,23 +125,23 @@ void Outboxes::on_written(keys::Table& table, keys::Key& key, Now now) {
   const bool may_be_due = key.row.parts.find(type_tag<Outbox>) != nullptr ||
                           (alarm != WallTime{} && alarm <= now.wall + limits::alarm_ahead);
   if (may_be_due || key.attached<OutboxTimer>() != nullptr)
-    use_timer(table, key, [now](OutboxTimer& timer) { timer.stored(now); });
+    with_timer(table, key, [now](OutboxTimer& timer) { timer.stored(now); });
 }
 
 void Outboxes::on_take_over(keys::Table& table, keys::Key& key, Now now) {
   if (const OutboxTimer* const timer = key.attached<OutboxTimer>();
       timer != nullptr && timer->awaits_release())
-    use_timer(table, key, [now](OutboxTimer& waiting) { waiting.resume(now); });
+    with_timer(table, key, [now](OutboxTimer& waiting) { waiting.resume(now); });
 }
 
 void Outboxes::listed(keys::Table& table, const keys::Alarm& alarm, Now now) {
-  use_timer(table, table.record(alarm.key), [&](OutboxTimer& timer) { timer.listed(alarm.due, now); });
+  with_timer(table, table.record(alarm.key), [&](OutboxTimer& timer) { timer.listed(alarm.due, now); });
 }
 
 MessagePtr Outboxes::claim(keys::Table& table, std::string_view name, Now now) {
   MessagePtr message;
   table.use(name, [&](keys::Key& key) {
-    use_timer(table, key, [&](OutboxTimer& timer) { message = timer.claim(now); });
+    with_timer(table, key, [&](OutboxTimer& timer) { message = timer.claim(now); });
     if (message && message->receiver == name) key.activity->queue.has_own_delivery = true;
   });
   return message;
@@ -149,9 +150,9 @@ MessagePtr Outboxes::claim(keys::Table& table, std::string_view name, Now now) {
 void Outboxes::ended(keys::Table& table, const Due& due, DueEnd end, Now now) {
   const auto end_timer = [&](OutboxTimer& timer) { timer.ended(due, end, now); };
   if (!due.message || due.message->receiver != due.key)
-    return use_timer(table, table.record(due.key), end_timer);
+    return with_timer(table, table.record(due.key), end_timer);
   table.use(due.key, [&](keys::Key& key) {
-    use_timer(table, key, end_timer);
+    with_timer(table, key, end_timer);
     key.activity->queue.has_own_delivery = false;
   });
 }

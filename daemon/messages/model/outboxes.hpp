@@ -18,31 +18,36 @@ class Outboxes final : public keys::PartType {
   Outboxes(std::function<PausedPathsPtr()> paused, Abort abort,
            std::size_t failing_max = limits::failing_timers)
       : PartType(type_tag<Outbox>),
-        timers_{std::move(paused)},
+        timer_context_{std::move(paused)},
         abort_(std::move(abort)),
         failing_max_(failing_max) {}
 
-  void set_event_producer(EventProducer source) { timers_.events = source; }  // call before the first request
-  [[nodiscard]] const EventProducer& event_producer() const { return timers_.events; }
-  [[nodiscard]] PausedPathsPtr paused() const { return timers_.paused(); }
+  void set_event_producer(EventProducer source) {
+    timer_context_.events = source;
+  }  // call before the first request
+  [[nodiscard]] const EventProducer& event_producer() const { return timer_context_.events; }
+  [[nodiscard]] PausedPathsPtr paused() const { return timer_context_.paused(); }
   // Counts the keys with messages scheduled or in flight, unless they are backing off after a failure.
-  [[nodiscard]] std::size_t untried() const { return timers_.untried; }
+  [[nodiscard]] std::size_t untried() const { return timer_context_.untried; }
 
   // These three call OutboxTimer::listed(), claim() and ended(). The table must be the key's, and be locked.
   void listed(keys::Table&, const keys::Alarm&, Now);
   [[nodiscard]] MessagePtr claim(keys::Table&, std::string_view key, Now);
   void ended(keys::Table&, const Due&, DueEnd, Now);
 
+  // Applies a commit's MessageChanges. Returns false if one of them no longer applies.
   [[nodiscard]] bool apply(keys::Draft&) const override;
+  // Adds the messages to what a turn (a request's exclusive access to its key) has used. Returns the text of
+  // the limit if that is exceeded, or else an empty string.
   [[nodiscard]] std::string add_usage(keys::TurnUsage&, const keys::Operations&) const override;
-  void on_written(keys::Table&, keys::Key&, Now) override;
-  void on_take_over(keys::Table&, keys::Key&, Now) override;
+  void on_written(keys::Table&, keys::Key&, Now) override;    // this member has stored the key's row
+  void on_take_over(keys::Table&, keys::Key&, Now) override;  // its former owner has released the key
 
  private:
-  void abort_cancelled(keys::Draft&, std::span<const MessageChange>) const;
-  void use_timer(keys::Table&, keys::Key&, const std::function<void(OutboxTimer&)>& use);
+  void abort_cancelled_deliveries(keys::Draft&, std::span<const MessageChange>) const;
+  void with_timer(keys::Table&, keys::Key&, const std::function<void(OutboxTimer&)>& use);
 
-  TimerContext timers_;
+  TimerContext timer_context_;
   const Abort abort_;
   const std::size_t failing_max_;
 };

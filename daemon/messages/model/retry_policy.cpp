@@ -77,14 +77,15 @@ Message after_attempt(Message message, const FailedAttempt& attempt, Rng& rng, c
   // A busy receiver gets no exponential backoff, because the app would then sit idle between bursts of
   // attempts. Neither does an urgent event: clients are waiting for it, so it
   // must be delivered soon after the app is back.
-  const Millis usual = events.is_urgent(message) ? backoff_after(1)
-                       : is_crash                ? backoff_after_crashes(attempts.crashes)
-                       : is_failure              ? backoff_after(message.failures)
-                       : outcome == busy         ? backoff_after(1) + Millis(rng.below(600))
-                                                 : Millis::zero();
+  const Millis backoff = events.is_urgent(message) ? backoff_after(1)
+                         : is_crash                ? backoff_after_crashes(attempts.crashes)
+                         : is_failure              ? backoff_after(message.failures)
+                         : outcome == busy         ? backoff_after(1) + Millis(rng.below(600))
+                                                   : Millis::zero();
   // A closed connection may mean that one of the app server's workers died, along with all its requests.
-  const Millis for_workers = outcome == closed ? backoff_after_crashes(attempts.closed) / 2 : Millis::zero();
-  const Millis pause = with_jitter(std::max({usual, for_workers, attempt.retry_after}), rng);
+  const Millis worker_restart_backoff =
+      outcome == closed ? backoff_after_crashes(attempts.closed) / 2 : Millis::zero();
+  const Millis pause = with_jitter(std::max({backoff, worker_restart_backoff, attempt.retry_after}), rng);
   message.due = attempt.ended + pause;
   if (outcome == no_handler) attempts.without_handler += pause;
   if (!has_run && message.failures > 0) message.failing_since += message.due - attempt.began;

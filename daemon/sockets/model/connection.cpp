@@ -19,7 +19,7 @@ Instant next_tick(Instant now, Millis period) {
   return period == Millis::zero() ? never : std::chrono::floor<std::chrono::seconds>(now + period);
 }
 
-Instant after(Instant since, Duration time) {
+Instant add_unless_never(Instant since, Duration time) {
   return since == never ? never : since + time;
 }
 
@@ -34,8 +34,8 @@ std::size_t memory_of(const Connection::Message& message) {
 
 // Being far behind is tolerated for a short time, because a large commit briefly puts any client far behind.
 Instant Connection::Connected::too_slow_at() const {
-  return std::min(after(stalled_since, limits::socket_stall_time),
-                  after(far_behind_since, limits::socket_backlog_max_time));
+  return std::min(add_unless_never(stalled_since, limits::socket_stall_time),
+                  add_unless_never(far_behind_since, limits::socket_backlog_max_time));
 }
 
 void Connection::accepted(Instant now, Periods periods) {
@@ -44,12 +44,12 @@ void Connection::accepted(Instant now, Periods periods) {
                       next_tick(now + std::chrono::seconds(1), periods.heartbeat)};
 }
 
-void Connection::heard() {
+void Connection::on_client_input() {
   if (auto* const client = std::get_if<Connected>(&client_)) client->silent_since = never;
 }
 
 void Connection::client_read(Instant now) {
-  heard();
+  on_client_input();
   if (auto* const client = std::get_if<Connected>(&client_); client && client->stalled_since != never)
     client->stalled_since = now;
 }
@@ -85,52 +85,52 @@ void Connection::expire_at(Instant time) {
 
 void Connection::add_message(Message message, Millis timeout) {
   RINGSIDE_ASSERT(takes_frames());
-  timeout_ = timeout;
+  message_timeout_ = timeout;
   // If the message arrived in pieces, its buffer grew by doubling and may have a lot of unused capacity.
   if (message.data.size() >= limits::socket_input_bytes / 4) message.data.shrink_to_fit();
   queue_bytes_ += memory_of(queue_.emplace_back(std::move(message)));
 }
 
-void Connection::remove(std::list<Message>::iterator message) {
+void Connection::remove_from_queue(std::list<Message>::iterator message) {
   queue_bytes_ -= memory_of(*message);
   queue_.erase(message);
 }
 
 // A message that is in flight is only flagged as dropped, because its request still points to the data.
 void Connection::drop_messages() {
-  if (delivery_ && delivery_->due == never)
-    delivery_->is_dropped = true;
+  if (current_message_ && current_message_->due == never)
+    current_message_->is_dropped = true;
   else
-    delivery_.reset();
-  while (queue_.size() > (delivery_ ? 1 : 0)) remove(std::prev(queue_.end()));
+    current_message_.reset();
+  while (queue_.size() > (current_message_ ? 1 : 0)) remove_from_queue(std::prev(queue_.end()));
 }
 
 void Connection::free_dropped_message() {
-  if (!delivery_ || !delivery_->is_dropped) return;
+  if (!current_message_ || !current_message_->is_dropped) return;
   std::string().swap(queue_.front().data);
   queue_bytes_ = memory_of(queue_.front());
 }
 
 Millis Connection::time_for_attempt(Instant now) const {
-  if (delivery_->is_dropped) return Millis::zero();
-  return std::max<Millis>(std::chrono::ceil<Millis>(delivery_->deadline - now), Millis::zero());
+  if (current_message_->is_dropped) return Millis::zero();
+  return std::max<Millis>(std::chrono::ceil<Millis>(current_message_->deadline - now), Millis::zero());
 }
 
 bool Connection::is_last_attempt() const {
-  return delivery_->crashes + 1 == limits::socket_crashes;
+  return current_message_->crashes + 1 == limits::socket_crashes;
 }
 
 void Connection::attempt_ended(Instant now, Attempt attempt, Rng& rng, Millis retry_after) {
-  RINGSIDE_ASSERT(delivery_ && delivery_->due == never);
+  RINGSIDE_ASSERT(current_message_ && current_message_->due == never);
   if (ending_)
     ending_->announced_until = std::min(
         ending_->announced_until, attempt == Attempt::answered ? now + limits::socket_awaited_time : now);
-  if (attempt == Attempt::answered || delivery_->is_dropped) {
-    delivery_.reset();
-    return remove(queue_.begin());
+  if (attempt == Attempt::answered || current_message_->is_dropped) {
+    current_message_.reset();
+    return remove_from_queue(queue_.begin());
   }
   if (auto why = schedule_retry(now, attempt, retry_after, rng)) {
-    delivery_.reset();
+    current_message_.reset();
     give_up(std::move(*why));
   }
 }
@@ -139,61 +139,62 @@ void Connection::attempt_ended(Instant now, Attempt attempt, Rng& rng, Millis re
 std::optional<Connection::End> Connection::schedule_retry(Instant now, Attempt attempt, Millis retry_after,
                                                           Rng& rng) {
   using enum Attempt;
-  Delivery& delivery = *delivery_;
+  RetryState& retry = *current_message_;
   // A poison message may crash its whole host, so crashes are counted across owners. But losing a member may
   // just as well be our own failure, so in that case the close code tells the client to reconnect.
-  delivery.has_lost_member = delivery.has_lost_member || attempt == member_lost;
-  if ((attempt == app_lost || attempt == member_lost) && ++delivery.crashes == limits::socket_crashes)
-    return End{Cause::failed,
-               delivery.has_lost_member ? websocket::try_again_later : websocket::internal_error,
+  retry.has_lost_member = retry.has_lost_member || attempt == member_lost;
+  if ((attempt == app_lost || attempt == member_lost) && ++retry.crashes == limits::socket_crashes)
+    return End{Cause::failed, retry.has_lost_member ? websocket::try_again_later : websocket::internal_error,
                "the app failed on every attempt to handle a message"};
-  if (attempt == unanswered && ++delivery.unanswered == limits::socket_unanswered)
+  if (attempt == unanswered && ++retry.unanswered == limits::socket_unanswered)
     return End{Cause::failed, websocket::try_again_later,
                "the app did not respond to any attempt of a message"};
 
-  const Millis backoff =
-      attempt == unanswered ? Millis(limits::socket_unanswered_pause) * (1 << (delivery.unanswered - 1))
-                            : std::min<Millis>(limits::socket_pause * (1 << std::min(delivery.failures++, 8)),
-                                               limits::socket_pause_max);
-  delivery.due = now + with_jitter(std::max(backoff, retry_after), rng);
-  if (attempt != postponed) delivery.app_backoff_until = delivery.due;
+  const Millis backoff = attempt == unanswered
+                             ? Millis(limits::socket_unanswered_pause) * (1 << (retry.unanswered - 1))
+                             : std::min<Millis>(limits::socket_pause * (1 << std::min(retry.failures++, 8)),
+                                                limits::socket_pause_max);
+  retry.due = now + with_jitter(std::max(backoff, retry_after), rng);
+  if (attempt != postponed) retry.app_backoff_until = retry.due;
   // A client that has left cannot be asked to resend the message, so the deadline is extended unless the app
   // itself has declined the message.
   const bool may_have_left =
       ending_ ? ending_->end.cause == Cause::client || std::holds_alternative<Gone>(client_)
               : has_backpressure_;
-  if (may_have_left && attempt != declined && now < delivery.began + limits::socket_last_messages_time)
-    delivery.deadline = delivery.due + timeout_;
-  if (delivery.due < delivery.deadline) return std::nullopt;
+  if (may_have_left && attempt != declined && now < retry.began + limits::socket_last_messages_time)
+    retry.deadline = retry.due + message_timeout_;
+  if (retry.due < retry.deadline) return std::nullopt;
   return End{Cause::overloaded, websocket::try_again_later, "no app handled a message in time"};
 }
 
 void Connection::skip_backoff(Instant now) {
-  if (delivery_ && delivery_->due != never) delivery_->due = std::min(delivery_->due, now);
+  if (current_message_ && current_message_->due != never)
+    current_message_->due = std::min(current_message_->due, now);
 }
 
 Connection::Deferral Connection::defer(Instant now) {
-  may_be_overtaken_ = may_be_overtaken_ || !should_opens_wait();
-  return {std::max(std::chrono::ceil<Millis>(delivery_->app_backoff_until - now), Millis::zero()),
-          delivery_->crashes, should_opens_wait()};
+  may_be_overtaken_ = may_be_overtaken_ || !should_delay_opens();
+  return {std::max(std::chrono::ceil<Millis>(current_message_->app_backoff_until - now), Millis::zero()),
+          current_message_->crashes, should_delay_opens()};
 }
 
 // --- closing
 
-bool Connection::should_opens_wait() const {
-  const bool is_failing = delivery_ && delivery_->app_backoff_until != Instant();
+bool Connection::should_delay_opens() const {
+  const bool is_failing = current_message_ && current_message_->app_backoff_until != Instant();
   return queue_.size() <= limits::socket_awaited_messages && !is_failing;
 }
 
 void Connection::end(End why) {
   if (ending_) return;
-  const bool is_clients = why.cause == Cause::client;
-  ending_ = {.end = std::move(why), .awaits_confirmation = is_clients};
-  if (is_clients && has_messages() && should_opens_wait()) ending_->announcement = Announcement::due;
+  const bool is_client_close = why.cause == Cause::client;
+  ending_ = {.end = std::move(why), .awaits_confirmation = is_client_close};
+  if (is_client_close && has_messages() && should_delay_opens()) ending_->announcement = Announcement::due;
 }
 
 void Connection::give_up(End why) {
-  if (ending_ && ending_->report_at != never && has_messages() && !(delivery_ && delivery_->is_dropped))
+  if (ending_ && ending_->report_at != never && has_messages() &&
+      !(current_message_ && current_message_->is_dropped))
     ending_->end = std::move(why);
   else
     end(std::move(why));
@@ -250,8 +251,8 @@ Connection::Step Connection::poll_client(Instant now, Connected& client) {
   if (now < client.ping_at) return Step::none;
   // Pings are sent regardless of other traffic, because some proxies time out each direction separately.
   client.ping_at = next_tick(now, client.periods.ping);
-  if (has_backpressure_) heard();
-  if (ending_ || now < after(client.silent_since, limits::socket_pong_time)) {
+  if (has_backpressure_) on_client_input();
+  if (ending_ || now < add_unless_never(client.silent_since, limits::socket_pong_time)) {
     client.silent_since = std::min(client.silent_since, now);
     return Step::ping;
   }
@@ -281,14 +282,14 @@ Connection::Step Connection::poll_announcement(Instant now) {
 
 // Applies backpressure: the next message is not sent while the client has unread output.
 Connection::Step Connection::poll_messages(Instant now) {
-  if (!delivery_) {
+  if (!current_message_) {
     const auto* const client = std::get_if<Connected>(&client_);
     if (client != nullptr && client->has_backlog && !ending_ && !is_leaving_) return Step::none;
     ++messages_;
-    delivery_ = {now, now, now + timeout_};
+    current_message_ = {now, now, now + message_timeout_};
   }
-  if (now < delivery_->due) return Step::none;
-  delivery_->due = never;
+  if (now < current_message_->due) return Step::none;
+  current_message_->due = never;
   return Step::send_message;
 }
 
@@ -300,7 +301,7 @@ Connection::Step Connection::poll(Instant now) {
     return Step::abort_client;
   }
   if (const Step step = poll_announcement(now); step != Step::none) return step;
-  if (has_messages() && !delivery_ && has_vanished_long_ago(now)) drop_messages();
+  if (has_messages() && !current_message_ && has_vanished_long_ago(now)) drop_messages();
   if (has_messages()) return poll_messages(now);
   if (!ending_ || is_opening()) return Step::none;
   if (now >= ending_->report_at) {
@@ -315,7 +316,7 @@ Connection::Step Connection::poll(Instant now) {
 
 Instant Connection::wake_at() const {
   if (is_opening()) return never;
-  Instant next = delivery_ ? delivery_->due : ending_ ? ending_->report_at : never;
+  Instant next = current_message_ ? current_message_->due : ending_ ? ending_->report_at : never;
   if (ending_ && ending_->announcement == Announcement::made) next = std::min(next, ending_->announced_until);
   if (const auto* const client = std::get_if<Connected>(&client_))
     return std::min({next, client->too_slow_at(), client->ping_at, client->heartbeat_at, client->expires_at,

@@ -77,9 +77,9 @@ class Connection {
 
   // --- events
 
-  void accepted(Instant now, Periods);
-  void heard();                   // the client has sent something
-  void client_read(Instant now);  // the client has read some of its pending output
+  void accepted(Instant now, Periods);  // the app has accepted the handshake
+  void on_client_input();               // the client has sent something
+  void client_read(Instant now);        // the client has read some of its pending output
   // Sets how many bytes of output are waiting for the client. Returns true if the client has just fallen
   // behind, in which case the caller should start measuring its progress.
   bool set_backlog(Instant now, std::size_t bytes);
@@ -120,7 +120,9 @@ class Connection {
 
   [[nodiscard]] bool is_opening() const { return std::holds_alternative<Opening>(client_); }
   [[nodiscard]] bool is_closing() const { return std::holds_alternative<Closing>(client_); }
+  // Whether new input from the client is still accepted.
   [[nodiscard]] bool takes_frames() const { return !ending_ && !is_opening(); }
+  // Whether output for the client is still accepted.
   [[nodiscard]] bool takes_output() const {
     return is_opening() || std::holds_alternative<Connected>(client_);
   }
@@ -132,7 +134,7 @@ class Connection {
   [[nodiscard]] const End& ending() const { return ending_->end; }
 
   // The message that is due or in flight. The four functions after is_sending() require that there is one.
-  [[nodiscard]] bool is_sending() const { return delivery_.has_value(); }
+  [[nodiscard]] bool is_sending() const { return current_message_.has_value(); }
   [[nodiscard]] const Message& message() const { return queue_.front(); }
   [[nodiscard]] std::int64_t message_number() const { return messages_; }  // counts from 1
   [[nodiscard]] Millis time_for_attempt(Instant now) const;                // 0: do not send it now
@@ -159,7 +161,7 @@ class Connection {
     std::int64_t messages;  // the value of message_number() at that time
   };
   // The retry state of the first message in the queue.
-  struct Delivery {
+  struct RetryState {
     Instant due;  // time of the next attempt; `never`: an attempt is in flight
     Instant began, deadline;
     Instant app_backoff_until{};  // zero: no attempt has failed at the app yet
@@ -167,7 +169,9 @@ class Connection {
     bool has_lost_member = false;
     bool is_dropped = false;  // the message was dropped while in flight
   };
+  // The progress of telling the owner that a close will follow the queued messages.
   enum class Announcement : std::uint8_t { none, due, made };
+  // The state of a close that has been requested.
   struct Ending {
     End end;
     Instant report_at{};  // when to report the close; `never`: the owner already knows
@@ -185,24 +189,24 @@ class Connection {
 
   [[nodiscard]] Step poll_client(Instant now, Connected&);
   [[nodiscard]] bool has_vanished_long_ago(Instant now) const;
-  [[nodiscard]] bool should_opens_wait() const;
+  [[nodiscard]] bool should_delay_opens() const;
   [[nodiscard]] Step poll_announcement(Instant now);
   [[nodiscard]] Step poll_messages(Instant now);
   [[nodiscard]] std::optional<End> schedule_retry(Instant now, Attempt, Millis retry_after, Rng&);
-  void remove(std::list<Message>::iterator);
+  void remove_from_queue(std::list<Message>::iterator);
   void drop_messages();
 
   std::variant<Opening, Connected, Closing, Gone> client_;
   std::list<Message> queue_;  // a deque would cost an idle socket 600 bytes
   std::size_t queue_bytes_ = 0;
-  std::optional<Delivery> delivery_;
+  std::optional<RetryState> current_message_;
   std::optional<Ending> ending_;
-  Millis timeout_{};
+  Millis message_timeout_{};
   bool has_backpressure_ = false, has_expired_ = false, is_leaving_ = false;
   // Set if later opens will not wait for one of this socket's deferred messages, and so may overtake its
   // close.
   bool may_be_overtaken_ = false;
-  std::int64_t messages_ = 0;
+  std::int64_t messages_ = 0;  // how many messages have reached the front of the queue
 };
 
 }  // namespace ringside::sockets

@@ -13,68 +13,71 @@
 
 namespace ringside::sockets {
 
+// A slot is the permission to have one message in flight.
 class MessageLimiter {
  public:
-  // `of_key` and `in_all` limit the messages in flight per key and in total. Half of all slots are reserved
-  // for keys that have no other message in flight, so that a few slow keys cannot block the rest.
-  MessageLimiter(std::size_t of_key, std::size_t in_all)
-      : of_key_(of_key), free_(in_all), further_(in_all / 2) {}
+  // `max_per_key` and `max_total` limit the messages in flight per key and in total. Half of all slots are
+  // reserved for keys that have no other message in flight, so that a few slow keys cannot block the rest.
+  MessageLimiter(std::size_t max_per_key, std::size_t max_total)
+      : max_per_key_(max_per_key), free_slots_(max_total), extra_slots_left_(max_total / 2) {}
 
   // Queues the socket's message. next() returns the socket once it gets a slot; call leave() to free the
   // slot.
   void enter(const std::string& key, std::uint64_t socket) {
-    Lane& lane = lanes_[key];
-    if (lane.places == of_key_ || (lane.places > 0 && further_ == 0)) return lane.waiting.push_back(socket);
-    if (++lane.places > 1) --further_;
-    if (lane.waiting.empty()) return ready_.push_back(socket);
-    lane.waiting.push_back(socket);
-    admit_first(lane);
+    KeyQueue& queue = queues_[key];
+    if (queue.slots == max_per_key_ || (queue.slots > 0 && extra_slots_left_ == 0))
+      return queue.waiting.push_back(socket);
+    if (++queue.slots > 1) --extra_slots_left_;
+    if (queue.waiting.empty()) return ready_.push_back(socket);
+    queue.waiting.push_back(socket);
+    admit_first_waiting(queue);
   }
 
   [[nodiscard]] std::optional<std::uint64_t> next() {
-    if (free_ == 0 || ready_.empty()) return std::nullopt;
-    --free_;
+    if (free_slots_ == 0 || ready_.empty()) return std::nullopt;
+    --free_slots_;
     const std::uint64_t socket = ready_.front();
     ready_.pop_front();
     return socket;
   }
 
   void leave(const std::string& key) {
-    ++free_;
-    const auto at = lanes_.find(key);
-    if (Lane& lane = at->second; !lane.waiting.empty()) {
-      admit_first(lane);
-      for (; !lane.waiting.empty() && lane.places < of_key_ && further_ > 0; ++lane.places, --further_)
-        admit_first(lane);
-    } else if (--lane.places == 0) {
-      lanes_.erase(at);
+    ++free_slots_;
+    const auto at = queues_.find(key);
+    if (KeyQueue& queue = at->second; !queue.waiting.empty()) {
+      admit_first_waiting(queue);
+      for (; !queue.waiting.empty() && queue.slots < max_per_key_ && extra_slots_left_ > 0;
+           ++queue.slots, --extra_slots_left_)
+        admit_first_waiting(queue);
+    } else if (--queue.slots == 0) {
+      queues_.erase(at);
     } else {
-      ++further_;
+      ++extra_slots_left_;
     }
   }
 
   // Whether the key has used all of its slots and has more messages waiting. The key must hold a slot.
   [[nodiscard]] bool has_backlog_for(const std::string& key) const {
-    const Lane& lane = lanes_.at(key);
-    return lane.places == of_key_ && !lane.waiting.empty();
+    const KeyQueue& queue = queues_.at(key);
+    return queue.slots == max_per_key_ && !queue.waiting.empty();
   }
 
  private:
-  struct Lane {
-    std::size_t places = 0;  // slots held by this key, including those of sockets in `ready_`
+  struct KeyQueue {
+    std::size_t slots = 0;  // slots held by this key, including those of sockets in `ready_`
     std::list<std::uint64_t> waiting;
   };
 
-  void admit_first(Lane& lane) {
-    ready_.push_back(lane.waiting.front());
-    lane.waiting.pop_front();
+  void admit_first_waiting(KeyQueue& queue) {
+    ready_.push_back(queue.waiting.front());
+    queue.waiting.pop_front();
   }
 
-  const std::size_t of_key_;
-  std::size_t free_;
-  std::size_t further_;  // slots still available to keys that already hold one
-  boost::unordered_flat_map<std::string, Lane> lanes_;
-  std::deque<std::uint64_t> ready_;
+  const std::size_t max_per_key_;
+  std::size_t free_slots_;
+  std::size_t extra_slots_left_;  // slots still available to keys that already hold one
+  boost::unordered_flat_map<std::string, KeyQueue> queues_;
+  std::deque<std::uint64_t> ready_;  // sockets that are within their key's limit and await next()
 };
 
 }  // namespace ringside::sockets

@@ -21,12 +21,12 @@ void append_push_numbers(std::string& line, auto... numbers) {
 }
 
 bool take_push_numbers(std::string_view& line, auto&... numbers) {
-  const auto take = [&line](auto& number) {
+  const auto take_number = [&line](auto& number) {
     const std::string_view word = take_until(line, ' ');
     const auto [end, error] = std::from_chars(word.begin(), word.end(), number, 16);
     return error == std::errc() && end == word.end();
   };
-  return (take(numbers) && ...);
+  return (take_number(numbers) && ...);
 }
 
 }  // namespace
@@ -83,16 +83,16 @@ std::optional<std::vector<SerialOutput>> parse_push(std::string_view push) {
 // missing commits, in which case the output is new.
 OutputFilter::Verdict OutputFilter::judge(const Output& output) {
   if (output.payload.kind == Payload::Kind::close) return Verdict::passes;
-  const bool has_fallen = output.row_count < row_count_;
-  const bool is_late =
-      has_fallen && output.owner != owner_ && output.made <= made_ + limits::output_clock_skew;
+  const bool has_row_count_fallen = output.row_count < last_row_count_;
+  const bool is_late = has_row_count_fallen && output.owner != last_owner_ &&
+                       output.made <= last_made_ + limits::output_clock_skew;
   if (output.payload.kind == Payload::Kind::loss || is_late) return Verdict::lost;
-  const bool is_repeat = output.reply_to != 0 && output.reply_to <= replied_;
-  if (is_repeat && has_fallen) return Verdict::repeated;  // the next output reports the rollback
-  std::tie(owner_, row_count_, made_) = std::tie(output.owner, output.row_count, output.made);
+  const bool is_repeat = output.reply_to != 0 && output.reply_to <= last_reply_to_;
+  if (is_repeat && has_row_count_fallen) return Verdict::repeated;  // the next output reports the rollback
+  std::tie(last_owner_, last_row_count_, last_made_) = std::tie(output.owner, output.row_count, output.made);
   if (is_repeat) return Verdict::repeated;
-  replied_ = std::max(replied_, output.reply_to);
-  return has_fallen ? Verdict::rolled_back : Verdict::passes;
+  last_reply_to_ = std::max(last_reply_to_, output.reply_to);
+  return has_row_count_fallen ? Verdict::rolled_back : Verdict::passes;
 }
 
 }  // namespace ringside::sockets

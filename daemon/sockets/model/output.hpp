@@ -42,7 +42,7 @@ struct Output {
   Payload payload{};
   std::vector<std::uint64_t> sockets{};  // SocketId::number of each recipient, ascending
   std::int64_t reply_to = 0;  // the number of the socket message that this replies to; 0: not a reply
-  ProcessId owner = 0;
+  ProcessId owner = 0;        // the process that made the output
   std::pair<keys::Generation, std::int64_t> row_count{};  // orders the output of different owners
   WallTime made{};  // distinguishes delayed output from new output after the store has rolled back the row
   // --- only used at the owner, and not sent
@@ -69,13 +69,14 @@ class OutputFilter {
     repeated,     // a duplicate reply, because the handler ran twice
     lost,         // output was lost, or came from a former owner after output from the new one
   };
+  // Returns what to do with the output, and remembers it for judging later ones.
   [[nodiscard]] Verdict judge(const Output&);
 
  private:
-  ProcessId owner_ = 0;
-  std::pair<keys::Generation, std::int64_t> row_count_{};
-  WallTime made_{};
-  std::int64_t replied_ = 0;
+  ProcessId last_owner_ = 0;
+  std::pair<keys::Generation, std::int64_t> last_row_count_{};
+  WallTime last_made_{};
+  std::int64_t last_reply_to_ = 0;
 };
 
 }  // namespace ringside::sockets

@@ -26,7 +26,8 @@ class OutputQueue {
   // result.
   [[nodiscard]] std::string next_push();
   void confirmed(Instant now);
-  void failed(Instant now, bool is_heard);  // `is_heard`: gossip hasn't given up on the entry member
+  void failed(Instant now,
+              bool is_alive_in_gossip);  // `is_alive_in_gossip`: gossip hasn't given up on the entry member
 
   struct Ended {
     std::vector<std::string> keys{};  // the key of each output that has left the queue
@@ -34,20 +35,22 @@ class OutputQueue {
   };
   [[nodiscard]] Ended take_ended() { return std::exchange(ended_, {}); }
   // Whether there are losses that still have to be reported.
-  [[nodiscard]] bool has_losses() const { return !lost_.empty() || !reported_.empty(); }
+  [[nodiscard]] bool has_losses() const { return !lost_.empty() || !losses_in_flight_.empty(); }
+  // Whether there is queued output, which keeps its keys from moving to a new owner.
   [[nodiscard]] bool holds_keys() const { return !queue_.empty(); }
   [[nodiscard]] Instant moved_at() const { return moved_at_; }  // when the queue last made progress
 
  private:
-  void lose(Output&);
-  void give_up();
+  void record_loss(Output&);
+  void drop_queued_output();
 
   ProcessId self_;
   std::uint64_t& serial_;
   std::deque<SerialOutput> queue_;
   std::size_t bytes_ = 0;
-  std::uint64_t sent_ = 0;                   // the last serial of the push in flight
-  std::set<std::uint64_t> lost_, reported_;  // socket numbers; `reported_` are those in the push in flight
+  std::uint64_t last_sent_serial_ = 0;  // the last serial of the push in flight
+  std::set<std::uint64_t> lost_,
+      losses_in_flight_;  // socket numbers; `losses_in_flight_` are those in the push in flight
   Instant moved_at_{};
   Ended ended_;
 };

@@ -7,17 +7,17 @@
 
 namespace ringside::sockets {
 
-std::vector<ProcessId> ProcessWatch::judge(Instant now, const Round& round) {
+std::vector<ProcessId> ProcessWatch::find_dead(Instant now, const Round& round) {
   // Only count time during which this member was watching and the store was accepting lease renewals.
   if (std::exchange(own_beat_, round.own_beat) == round.own_beat) return {};
   auto before = std::exchange(watched_, {});
-  const Duration elapsed = now - std::exchange(judged_at_, now);
+  const Duration elapsed = now - std::exchange(last_round_at_, now);
   if (elapsed >= 3 * limits::socket_sweep) before.clear();
 
   std::vector<ProcessId> dead;
   for (const LifeSigns& sign : round.others) {
-    Watched& each = watched_[sign.process] =
-        before.try_emplace(sign.process, Watched{sign.beat, now, now}).first->second;
+    WatchedProcess& each = watched_[sign.process] =
+        before.try_emplace(sign.process, WatchedProcess{sign.beat, now, now}).first->second;
     if (std::exchange(each.beat, sign.beat) != sign.beat) each.beat_since = now;
     // Time during which this member suspects others doesn't count as silence. The count is paused rather than
     // restarted, because new suspicions may keep coming.

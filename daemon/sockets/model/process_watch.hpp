@@ -21,24 +21,26 @@ class ProcessWatch {
     std::optional<std::int64_t> beat{};  // its lease's renewal counter; nullopt: no lease
     bool is_heard = false;               // gossip hasn't given up on the process
   };
+  // What one sweep has observed.
   struct Round {
     std::vector<LifeSigns> others{};
-    std::optional<std::int64_t> own_beat{};
+    std::optional<std::int64_t> own_beat{};  // the renewal counter of this process's own lease
     bool has_suspects = false;  // this member suspects others, so it may be the one that is cut off
   };
 
   // Call once per limits::socket_sweep. Returns the processes that are considered dead.
-  [[nodiscard]] std::vector<ProcessId> judge(Instant now, const Round&);
+  [[nodiscard]] std::vector<ProcessId> find_dead(Instant now, const Round&);
 
  private:
-  struct Watched {
+  struct WatchedProcess {
     std::optional<std::int64_t> beat;
+    // When `beat` last changed, and when gossip last considered the process alive.
     Instant beat_since, heard_at;
   };
 
-  std::map<ProcessId, Watched> watched_;
+  std::map<ProcessId, WatchedProcess> watched_;
   std::optional<std::int64_t> own_beat_;
-  Instant judged_at_{};
+  Instant last_round_at_{};
 };
 
 }  // namespace ringside::sockets

@@ -9,6 +9,7 @@ namespace ringside::sockets {
 
 namespace {
 
+// Sends a commit's socket output once the commit is stored.
 class SendOutput final : public keys::Action {
  public:
   SendOutput(const Registries::Send& send, std::vector<Output> outputs)
@@ -33,6 +34,8 @@ class SendOutput final : public keys::Action {
   std::vector<Output> outputs_;
 };
 
+// A condition (something that a request waits for before it runs) that delays an open until the app has been
+// told about earlier closes.
 class AfterEarlierCloses final : public keys::Condition {
  public:
   explicit AfterEarlierCloses(messages::Outboxes& outboxes) : outboxes_(outboxes) {}

@@ -22,10 +22,13 @@ class Registries final : public keys::PartType {
   // A handler can't know that a client has left during its turn, so sending to that socket must not be an
   // error.
   [[nodiscard]] bool is_fixed_for_turn() const override { return true; }
+  // Applies a commit's SocketChanges. Returns false if they repeat an event that was already handled.
   [[nodiscard]] bool apply(keys::Draft&) const override;
+  // Adds the output to what a turn has used. Returns the text of the limit if that is exceeded, or else "".
   [[nodiscard]] std::string add_usage(keys::TurnUsage&, const keys::Operations&) const override;
 
-  // Returns the condition for the request that opens a socket (EarlierCloses).
+  // Returns the condition that the request that opens a socket must wait for: that the app has been sent
+  // the close events of earlier sockets.
   [[nodiscard]] std::shared_ptr<keys::Condition> after_earlier_closes() const;
 
  private:

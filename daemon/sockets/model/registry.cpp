@@ -26,7 +26,7 @@ std::size_t socket_bytes(const Socket& socket) {
 
 // The target length of a page, which is about the square root of the number of sockets, because each change
 // copies one page and the list of pages.
-std::size_t page_sockets(std::size_t sockets) {
+std::size_t target_page_size(std::size_t sockets) {
   return std::max<std::size_t>(4, std::size_t{1} << (std::bit_width(sockets) / 2));
 }
 
@@ -36,7 +36,7 @@ auto page_for(auto& pages, SocketId id) {
   return std::ranges::upper_bound(pages.begin() + 1, pages.end(), id, {}, first_id) - 1;
 }
 
-Payload close_with(std::uint16_t code, std::string_view reason) {
+Payload close_payload_with(std::uint16_t code, std::string_view reason) {
   return {Payload::Kind::close, keys::Value::make(reason), code};
 }
 
@@ -51,7 +51,7 @@ SocketEvent::Kind kind_of_socket_event(std::string_view text) {
 }
 
 // If this is a deferred socket message, returns the id of its socket.
-std::optional<SocketId> deferring_socket(const messages::Message& message) {
+std::optional<SocketId> socket_of_deferred(const messages::Message& message) {
   if (!message.own_options || message.options().event.empty()) return std::nullopt;
   const SocketEvent event = parse_socket_event(message.options().event);
   return event.kind == SocketEvent::Kind::message ? std::optional(event.id) : std::nullopt;
@@ -73,8 +73,8 @@ messages::Message with_state(messages::Message deferred, std::string_view socket
 // Only so much counts, or a large room would evict itself after every message. Its memory is limited by the
 // number of connections anyway.
 std::size_t SocketRegistry::cached_bytes() const {
-  constexpr std::size_t counted = 128 << 10;
-  return std::min(bytes, counted);
+  constexpr std::size_t max_counted_bytes = 128 << 10;
+  return std::min(bytes, max_counted_bytes);
 }
 
 // A busy room can commit less often, because its replies are sent in batches anyway.
@@ -91,7 +91,7 @@ SocketRegistryPtr SocketRegistry::make(std::span<const SocketPtr> ascending) {
     registry->bytes += socket_bytes(*socket);
   }
   while (!ascending.empty()) {
-    const auto part = ascending.first(std::min(page_sockets(registry->sockets), ascending.size()));
+    const auto part = ascending.first(std::min(target_page_size(registry->sockets), ascending.size()));
     registry->pages.push_back(std::make_shared<const Page>(part.begin(), part.end()));
     ascending = ascending.subspan(part.size());
   }
@@ -118,7 +118,7 @@ SocketRegistryPtr SocketRegistry::with(const SocketRegistryPtr& before, SocketId
     registry->bytes += socket_bytes(*socket);
     page.insert(at, std::move(socket));
   }
-  if (page.size() >= 2 * page_sockets(registry->sockets)) {
+  if (page.size() >= 2 * target_page_size(registry->sockets)) {
     const auto middle = page.begin() + std::ssize(page) / 2;
     place = registry->pages.insert(place, std::make_shared<const Page>(middle, page.end()));
     page.erase(middle, page.end());
@@ -239,7 +239,7 @@ std::size_t bytes_of(const SocketChange& change) {
 bool has_room(const messages::OutboxPtr& outbox, const DeferMessage& added) {
   std::size_t count = 1, bytes = added.body->bytes().size();
   for (const messages::MessagePtr& each : messages::messages_of(outbox)) {
-    if (!deferring_socket(*each)) continue;
+    if (!socket_of_deferred(*each)) continue;
     ++count;
     bytes += each->bytes();
   }
@@ -260,63 +260,64 @@ bool repeats_event(const SocketRegistryPtr& registry, std::span<const SocketChan
 }
 
 void SocketRegistryEdit::apply(std::span<const SocketChange> changes, bool erases) {
-  if (erases) erase();
-  for (const SocketChange& change : changes) std::visit([this](const auto& each) { take(each); }, change);
+  if (erases) erase_all_sockets();
+  for (const SocketChange& change : changes)
+    std::visit([this](const auto& each) { apply_change(each); }, change);
 
   const SocketId record{self};
   const auto is_remote = [this](const Output& output) {
     return output.process != self && output.payload.kind != Payload::Kind::close;
   };
   if (registry && std::ranges::any_of(outputs, is_remote) && !find_socket(registry, record))
-    put(record, std::make_shared<const Socket>(Socket{record}));
+    put_socket(record, std::make_shared<const Socket>(Socket{record}));
 
   for (const SocketChange& change : changes) {
     const auto* message = std::get_if<HandleMessage>(&change);
     if (message == nullptr) continue;
-    if (message->close) take(SendToSocket{message->id, *message->close});
+    if (message->close) apply_change(SendToSocket{message->id, *message->close});
     if (message->number == HandleMessage::deferred) {
-      pass_state_on(message->id);
+      copy_state_to_next_deferred(message->id);
       continue;
     }
     if (const SocketPtr socket = writes ? find_socket(registry, message->id) : nullptr) {
       const auto handled = std::make_shared<Socket>(*socket);
       handled->handled = message->number;
-      put(socket->id, handled);
+      put_socket(socket->id, handled);
     }
   }
 }
 
 // Close events that are waiting in the registry are erased, like those in the outbox. Otherwise their
 // handlers could recreate the key.
-void SocketRegistryEdit::erase() {
+void SocketRegistryEdit::erase_all_sockets() {
   if (!registry) return;
-  const Payload close = close_with(websocket::going_away, "the key was erased");
+  const Payload close = close_payload_with(websocket::going_away, "the key was erased");
   for (const SocketRegistryPtr before = registry; const auto& page : before->pages)
     for (const SocketPtr& socket : *page) {
       if (socket->is_open()) close_socket(socket->id, close);
-      if (socket->close) put(socket->id, nullptr);
+      if (socket->close) put_socket(socket->id, nullptr);
     }
 }
 
-void SocketRegistryEdit::take(const OpenSocket& open) {
-  put(open.socket->id, open.socket);
+void SocketRegistryEdit::apply_change(const OpenSocket& open) {
+  put_socket(open.socket->id, open.socket);
 }
 
-void SocketRegistryEdit::take(const HandleMessage& message) {
+void SocketRegistryEdit::apply_change(const HandleMessage& message) {
   const SocketPtr socket = message.state || message.expires ? find_socket(registry, message.id) : nullptr;
   if (!socket) return;
   const auto changed = std::make_shared<Socket>(*socket);
   if (message.state) changed->state = *message.state;
   if (message.expires) changed->expires = *message.expires;
-  if (changed->state != socket->state || changed->expires != socket->expires) put(socket->id, changed);
+  if (changed->state != socket->state || changed->expires != socket->expires) put_socket(socket->id, changed);
 }
 
-void SocketRegistryEdit::take(const DeferMessage& deferred) {
+void SocketRegistryEdit::apply_change(const DeferMessage& deferred) {
   const SocketPtr socket = find_socket(registry, deferred.id);
   if (!socket || !socket->is_open() || socket->handled >= deferred.number) return;
   const auto handled = std::make_shared<Socket>(*socket);
   handled->handled = deferred.number;
-  put(socket->id, handled);
+  put_socket(socket->id, handled);
   messages::Message& message = add_message(
       *socket, {SocketEvent::Kind::message, socket->id, deferred.is_awaited, socket->state, socket->client},
       deferred.body);
@@ -339,15 +340,16 @@ void SocketRegistryEdit::close_socket(SocketId id, const Payload& close) {
   if (socket->is_open()) add_output(*socket, close);
   const auto changed = std::make_shared<Socket>(*socket);
   changed->close = close;
-  put(id, changed);
+  put_socket(id, changed);
 }
 
 // Once the app has closed a socket, it gets no more messages from that socket, whether they are waiting here
 // or at the entry member.
-void SocketRegistryEdit::drop_deferred(const std::function<bool(SocketId)>& is_closed, const Payload& close) {
+void SocketRegistryEdit::drop_deferred_messages(const std::function<bool(SocketId)>& is_closed,
+                                                const Payload& close) {
   std::set<SocketId> closed;
   for (const messages::MessagePtr& each : messages::messages_of(former_outbox)) {
-    const auto id = deferring_socket(*each);
+    const auto id = socket_of_deferred(*each);
     // If the socket is gone, the message is a dead letter that an operator has retried, so keep it.
     if (!id || !is_closed(*id) || !find_socket(registry, *id)) continue;
     messages.push_back({.id = each->handle()});
@@ -358,23 +360,23 @@ void SocketRegistryEdit::drop_deferred(const std::function<bool(SocketId)>& is_c
 
 // A deferred message normally gets the socket's state from the registry. But if it is dead-lettered and then
 // retried, the socket is gone by then, so the message that is next in line keeps a copy.
-void SocketRegistryEdit::pass_state_on(SocketId id) {
+void SocketRegistryEdit::copy_state_to_next_deferred(SocketId id) {
   const SocketPtr socket = find_socket(registry, id);
   if (!socket) return;
   int seen = 0;
   for (const messages::MessagePtr& each : messages::messages_of(former_outbox))
-    if (deferring_socket(*each) == id && ++seen == 2)
+    if (socket_of_deferred(*each) == id && ++seen == 2)
       return void(messages.push_back({each->id, with_state(*each, socket->state)}));
 }
 
 void SocketRegistryEdit::follow_dead_letters(std::span<const messages::MessageChange> changes) {
   for (const messages::MessageChange& change : changes) {
     const auto id =
-        change.message && change.message->is_dead() ? deferring_socket(*change.message) : std::nullopt;
+        change.message && change.message->is_dead() ? socket_of_deferred(*change.message) : std::nullopt;
     if (!id) continue;
-    close_socket(*id, close_with(websocket::try_again_later, "a message was dead-lettered"));
+    close_socket(*id, close_payload_with(websocket::try_again_later, "a message was dead-lettered"));
     for (const messages::MessagePtr& each : messages::messages_of(former_outbox)) {
-      if (each->id == change.id || deferring_socket(*each) != id) continue;
+      if (each->id == change.id || socket_of_deferred(*each) != id) continue;
       messages::Message later = with_state(*each, parse_socket_event(change.message->options().event).state);
       later.due = {};
       later.failures = 1;  // the store finds dead letters by this
@@ -385,9 +387,9 @@ void SocketRegistryEdit::follow_dead_letters(std::span<const messages::MessageCh
   }
 }
 
-void SocketRegistryEdit::take(const SendToSocket& send) {
+void SocketRegistryEdit::apply_change(const SendToSocket& send) {
   if (send.payload.kind == Payload::Kind::close && !send.is_from_entry)
-    drop_deferred([&send](SocketId id) { return id == send.id; }, send.payload);
+    drop_deferred_messages([&send](SocketId id) { return id == send.id; }, send.payload);
   const SocketPtr socket = find_socket(registry, send.id);
   if (!socket || !socket->is_open()) return;
   if (send.payload.kind == Payload::Kind::close) return close_socket(send.id, send.payload);
@@ -405,7 +407,7 @@ void SocketRegistryEdit::store_closes(messages::OutboxPtr outbox, const messages
   bool has_untried_message = false;
   std::set<SocketId> with_messages;
   messages::for_each_ready(outbox, [&](const messages::MessagePtr& each) {
-    const auto socket = deferring_socket(*each);
+    const auto socket = socket_of_deferred(*each);
     if (socket) with_messages.insert(*socket);
     untried += is_untried_event(*each);
     has_untried_message |= socket && is_untried_event(*each) && !paused.has(each->path());
@@ -418,7 +420,7 @@ void SocketRegistryEdit::store_closes(messages::OutboxPtr outbox, const messages
     for (const SocketPtr& socket : *page) {
       if (!socket->close || with_messages.contains(socket->id)) continue;
       if (stored++ == closes_at_once) return;
-      put(socket->id, nullptr);
+      put_socket(socket->id, nullptr);
       add_message(*socket,
                   {SocketEvent::Kind::close, socket->id, socket->close->code, socket->state, socket->client},
                   text_body(socket->close->data->bytes()));
@@ -427,9 +429,9 @@ void SocketRegistryEdit::store_closes(messages::OutboxPtr outbox, const messages
 }
 
 // The sockets of one entry member are adjacent in the registry, so they can share one Output.
-void SocketRegistryEdit::take(const Broadcast& broadcast) {
+void SocketRegistryEdit::apply_change(const Broadcast& broadcast) {
   if (broadcast.payload.kind == Payload::Kind::close)
-    drop_deferred([&broadcast](SocketId id) { return id != broadcast.except; }, broadcast.payload);
+    drop_deferred_messages([&broadcast](SocketId id) { return id != broadcast.except; }, broadcast.payload);
   const std::size_t first = outputs.size();
   for_each_socket(registry, [&](const SocketPtr& socket) {
     if (socket->id == broadcast.except) return;
@@ -442,21 +444,21 @@ void SocketRegistryEdit::take(const Broadcast& broadcast) {
   });
 }
 
-void SocketRegistryEdit::take(const RemoveDeadProcess& dead) {
-  const Payload close = close_with(websocket::abnormal_closure, "the socket's member was lost");
+void SocketRegistryEdit::apply_change(const RemoveDeadProcess& dead) {
+  const Payload close = close_payload_with(websocket::abnormal_closure, "the socket's member was lost");
   for_each_socket(registry, [&](const SocketPtr& socket) {
     if (socket->id.process == dead.process) close_socket(socket->id, close);
   });
-  if (find_socket(registry, {dead.process})) take(ReportLoss());
-  take(RemoveSenderRecord{dead.process});
+  if (find_socket(registry, {dead.process})) apply_change(ReportLoss());
+  apply_change(RemoveSenderRecord{dead.process});
 }
 
-void SocketRegistryEdit::take(const RemoveSenderRecord& record) {
-  if (find_socket(registry, {record.process})) put({record.process}, nullptr);
+void SocketRegistryEdit::apply_change(const RemoveSenderRecord& record) {
+  if (find_socket(registry, {record.process})) put_socket({record.process}, nullptr);
 }
 
 // The message has a name so that it replaces any earlier `resume` message that is still waiting.
-void SocketRegistryEdit::take(const ReportLoss&) {
+void SocketRegistryEdit::apply_change(const ReportLoss&) {
   SocketPtr any;
   for_each_socket(registry, [&any](const SocketPtr& socket) { any = socket; });
   if (!any) return;
@@ -464,7 +466,7 @@ void SocketRegistryEdit::take(const ReportLoss&) {
       "sockets:resume";
 }
 
-void SocketRegistryEdit::put(SocketId id, SocketPtr socket) {
+void SocketRegistryEdit::put_socket(SocketId id, SocketPtr socket) {
   registry = SocketRegistry::with(registry, id, std::move(socket));
   writes = true;
 }

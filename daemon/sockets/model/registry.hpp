@@ -51,7 +51,8 @@ class SocketRegistry final : public keys::Part {
   [[nodiscard]] static SocketRegistryPtr with(const SocketRegistryPtr&, SocketId,
                                               SocketPtr);  // null removes the socket
 
-  [[nodiscard]] std::size_t cached_bytes() const override;
+  [[nodiscard]] std::size_t cached_bytes() const override;  // counts towards state.memory
+  // How long to collect changes between commits while `queued` requests are waiting; zero: the usual time.
   [[nodiscard]] Duration commit_interval(std::size_t queued) const override;
 
   std::vector<std::shared_ptr<const Page>> pages;  // ascending by id; none is empty
@@ -194,19 +195,19 @@ struct SocketRegistryEdit {
   void store_closes(messages::OutboxPtr, const messages::PausedPaths&);
 
  private:
-  void take(const OpenSocket&);
-  void take(const HandleMessage&);
-  void take(const DeferMessage&);
-  void take(const SendToSocket&);
-  void take(const Broadcast&);
-  void take(const RemoveDeadProcess&);
-  void take(const RemoveSenderRecord&);
-  void take(const ReportLoss&);
-  void erase();
-  void pass_state_on(SocketId);
+  void apply_change(const OpenSocket&);
+  void apply_change(const HandleMessage&);
+  void apply_change(const DeferMessage&);
+  void apply_change(const SendToSocket&);
+  void apply_change(const Broadcast&);
+  void apply_change(const RemoveDeadProcess&);
+  void apply_change(const RemoveSenderRecord&);
+  void apply_change(const ReportLoss&);
+  void erase_all_sockets();
+  void copy_state_to_next_deferred(SocketId);
   void close_socket(SocketId, const Payload&);
-  void drop_deferred(const std::function<bool(SocketId)>& is_closed, const Payload& close);
-  void put(SocketId, SocketPtr);
+  void drop_deferred_messages(const std::function<bool(SocketId)>& is_closed, const Payload& close);
+  void put_socket(SocketId, SocketPtr);
   void add_output(const Socket&, const Payload&);
   messages::Message& add_message(const Socket&, const SocketEvent&, keys::ValuePtr body);
 };

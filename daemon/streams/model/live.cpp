@@ -34,7 +34,7 @@ std::optional<Producer> parse_live_writer(std::string_view text) {
   return Producer{turn_id_prefix + std::string(key), transaction_id, text == "1"};
 }
 
-void note_live_append(keys::Transaction& turn, std::size_t stream) {
+void record_live_append(keys::Transaction& turn, std::size_t stream) {
   if (turn.notes.of<LiveAppend>().size() < limits::turn_appends && !has_appended(turn, stream))
     turn.notes.add(LiveAppend{stream});
 }

@@ -14,7 +14,7 @@ namespace ringside::streams {
 [[nodiscard]] std::string live_writer(const keys::Transaction&, std::uint64_t transaction_id,
                                       std::size_t stream);
 [[nodiscard]] std::optional<Producer> parse_live_writer(std::string_view);
-void note_live_append(keys::Transaction&, std::size_t stream);  // call when the append has succeeded
+void record_live_append(keys::Transaction&, std::size_t stream);  // call when the append has succeeded
 // Whether the turn has made a PUT or DELETE of that stream.
 [[nodiscard]] bool replaces_stream(const keys::Transaction&, std::string_view name);
 

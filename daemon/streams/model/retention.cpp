@@ -47,20 +47,20 @@ std::int64_t Retention::start_at(WallTime now) const {
 std::string to_string(const Retention& retention) {
   if (!retention.limits) return {};
   std::string text;
-  const auto add = [&text](std::int64_t a, std::int64_t b) {
+  const auto append_pair = [&text](std::int64_t a, std::int64_t b) {
     text.append(std::to_string(a)).append(" ").append(std::to_string(b)).append(" ");
   };
-  add(retention.limits.bytes, retention.limits.age.count());
-  add(retention.start, retention.removed);
-  for (const auto& each : retention.segments) add(each.end, each.last.time_since_epoch().count());
+  append_pair(retention.limits.bytes, retention.limits.age.count());
+  append_pair(retention.start, retention.removed);
+  for (const auto& each : retention.segments) append_pair(each.end, each.last.time_since_epoch().count());
   return text;
 }
 
 Retention parse_retention(std::string_view text) {
   if (text.empty()) return {};
-  const auto next = [&text] { return integer_or(take_until(text, ' '), 0); };
-  Retention retention{{next(), Millis(next())}, next(), next()};
-  while (!text.empty()) retention.segments.push_back({next(), WallTime(Millis(next()))});
+  const auto take_number = [&text] { return integer_or(take_until(text, ' '), 0); };
+  Retention retention{{take_number(), Millis(take_number())}, take_number(), take_number()};
+  while (!text.empty()) retention.segments.push_back({take_number(), WallTime(Millis(take_number()))});
   return retention;
 }
 

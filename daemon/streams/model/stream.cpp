@@ -25,8 +25,8 @@ StreamVerdict judge_producer(const Stream& stream, const Producer& sent) {
 // response was lost.
 StreamVerdict judge_append(const Stream& stream, const StreamChange& change) {
   using enum StreamVerdict;
-  const StreamVerdict of_producer = change.producer ? judge_producer(stream, *change.producer) : applies;
-  if (of_producer == repeated) return repeated;
+  const StreamVerdict producer_verdict = change.producer ? judge_producer(stream, *change.producer) : applies;
+  if (producer_verdict == repeated) return repeated;
   if (change.turn && change.turn->seq > 0 &&
       stream.producer(change.turn->id).value_or(*change.turn).epoch != change.turn->epoch)
     return stale_turn;
@@ -34,11 +34,11 @@ StreamVerdict judge_append(const Stream& stream, const StreamChange& change) {
   if (change.data && change.type != stream.type &&
       http::media_type(change.type) != http::media_type(stream.type))
     return differs;
-  if (of_producer != applies) return of_producer;
+  if (producer_verdict != applies) return producer_verdict;
   return !change.seq.empty() && change.seq <= stream.seq ? stale_seq : applies;
 }
 
-bool has_settings(const Stream& stream, const StreamChange& change) {
+bool has_same_settings(const Stream& stream, const StreamChange& change) {
   return http::media_type(stream.type) == http::media_type(change.type) &&
          stream.is_closed == change.closes && stream.retention.limits == change.retention &&
          stream.lifetime == change.lifetime && (stream.lifetime || stream.expires == change.expires);
@@ -61,8 +61,8 @@ std::int64_t id_after_fork(std::int64_t id, keys::Generation generation) {
 
 // The list of producers is written with every append, so this limits the number of entries that turns can add
 // to it.
-void note_turn(std::string& producers, const Producer& turn) {
-  note_producer(producers, turn);
+void record_live_turn(std::string& producers, const Producer& turn) {
+  record_producer(producers, turn);
   if (std::ranges::count(producers, turn_id_prefix) <= limits::stream_live_keys) return;
   const auto first = producers.find(turn_id_prefix);
   producers.erase(first, producers.find('\n', first) + 1 - first);
@@ -84,8 +84,8 @@ bool is_too_long(const Stream& stream, const StreamChange& change, WallTime now)
                             change.length_max;
 }
 
-StreamVerdict judge_data(const StreamsPtr& all, const Stream& stream, const StreamChange& change,
-                         WallTime now) {
+StreamVerdict judge_data_and_size(const StreamsPtr& all, const Stream& stream, const StreamChange& change,
+                                  WallTime now) {
   using enum StreamVerdict;
   if (change.kind == StreamChange::Kind::append)
     if (const StreamVerdict verdict = judge_append(stream, change); verdict != applies) return verdict;
@@ -97,8 +97,8 @@ StreamVerdict judge_data(const StreamsPtr& all, const Stream& stream, const Stre
 StreamPtr changed_stream(Stream stream, const StreamChange& change, WallTime now) {
   if (stream.needs_renewal(now)) stream.expires = now + *stream.lifetime + *stream.lifetime / 10;
   if (!change.seq.empty()) stream.seq = change.seq;
-  if (change.producer) note_producer(stream.producers, *change.producer);
-  if (change.turn) note_turn(stream.producers, *change.turn);
+  if (change.producer) record_producer(stream.producers, *change.producer);
+  if (change.turn) record_live_turn(stream.producers, *change.turn);
   if (change.data && stream.retention.limits) stream.retention.append(std::ssize(change.data->bytes()), now);
   if (change.closes) stream.is_closed = true;
   if (change.data) stream.tail += change.data->bytes();
@@ -124,7 +124,7 @@ Chunks Chunks::from(std::int64_t start) const {
   return Chunks(std::vector<Chunk>(std::ranges::lower_bound(*this, start, {}, &Chunk::start), end()));
 }
 
-void note_producer(std::string& producers, const Producer& producer) {
+void record_producer(std::string& producers, const Producer& producer) {
   const std::string start = "\n" + producer.id + " ";
   if (const auto at = producers.find(start); at != producers.npos)
     producers.erase(at, producers.find('\n', at + 1) - at);
@@ -144,11 +144,11 @@ std::int64_t Stream::offset_id() const {
   return id_after_fork(id, take_listed_number(last));
 }
 
-bool Stream::has_offset(std::int64_t named, std::int64_t position) const {
+bool Stream::has_offset(std::int64_t wanted_id, std::int64_t position) const {
   std::int64_t before = id;
   for (std::string_view rest = forks; !rest.empty(); before = id_after_fork(id, take_listed_number(rest)))
-    if (const std::int64_t shared = take_listed_number(rest); named == before) return position <= shared;
-  return named == before;
+    if (const std::int64_t shared = take_listed_number(rest); wanted_id == before) return position <= shared;
+  return wanted_id == before;
 }
 
 bool have_same_content(const StreamPtr& a, const StreamPtr& b) {
@@ -167,24 +167,25 @@ StreamPtr find_stream(const StreamsPtr& all, std::string_view name, WallTime now
 }
 
 StreamChange with_stream_id(StreamChange change, const StreamsPtr& all, WallTime now, Rng& rng) {
-  const StreamPtr meant = find_stream(all, change.name, now);
-  change.id = meant ? meant->id : static_cast<std::int64_t>(rng.next() >> 1);
-  change.creates = change.creates && !meant;
+  const StreamPtr existing = find_stream(all, change.name, now);
+  change.id = existing ? existing->id : static_cast<std::int64_t>(rng.next() >> 1);
+  change.creates = change.creates && !existing;
   return change;
 }
 
-StreamVerdict judge(const StreamsPtr& all, const StreamChange& change, WallTime now) {
+StreamVerdict judge_stream_change(const StreamsPtr& all, const StreamChange& change, WallTime now) {
   using enum StreamVerdict;
   const StreamPtr stream = find_stream(all, change.name, now);
   if (!stream) {
     if (change.kind != StreamChange::Kind::create && !change.creates) return missing;
-    const auto lasts = [now](const StreamPtr& each) { return each->expires > now; };
-    if (std::ranges::count_if(streams_of(all), lasts) >= limits::key_streams) return too_many;
-    return judge_data(all, new_stream(change, now), change, now);
+    const auto is_unexpired = [now](const StreamPtr& each) { return each->expires > now; };
+    if (std::ranges::count_if(streams_of(all), is_unexpired) >= limits::key_streams) return too_many;
+    return judge_data_and_size(all, new_stream(change, now), change, now);
   }
-  if (change.kind == StreamChange::Kind::create) return has_settings(*stream, change) ? repeated : differs;
+  if (change.kind == StreamChange::Kind::create)
+    return has_same_settings(*stream, change) ? repeated : differs;
   if (change.id != 0 && change.id != stream->id && !change.creates) return missing;
-  return change.kind == StreamChange::Kind::append ? judge_data(all, *stream, change, now) : applies;
+  return change.kind == StreamChange::Kind::append ? judge_data_and_size(all, *stream, change, now) : applies;
 }
 
 StreamsPtr Streams::make(std::vector<StreamPtr> ascending) {
@@ -216,7 +217,7 @@ std::optional<StreamsPtr> Streams::with(StreamsPtr all, std::span<const StreamCh
     else if (given.kind == StreamChange::Kind::append && std::ranges::count(created, given.id) > 0)
       redirected.emplace(given).creates = true;
     const StreamChange& change = redirected ? *redirected : given;
-    if (judge(all, change, now) != StreamVerdict::applies) return std::nullopt;
+    if (judge_stream_change(all, change, now) != StreamVerdict::applies) return std::nullopt;
     std::vector<StreamPtr> next;
     for (const StreamPtr& each : streams_of(all))
       if (each->expires > now) next.push_back(each);
@@ -242,10 +243,10 @@ keys::PartPtr Streams::trimmed(const keys::Parts& stored_parts, keys::Version) c
   const auto has_chunks = [](const StreamPtr& each) { return !each->chunks.empty(); };
   const auto share = std::int64_t{limits::streams_cached_bytes / 2} / std::ranges::count_if(next, has_chunks);
   for (StreamPtr& each : next) {
-    const StreamPtr there = has_chunks(each) ? find_stream(stored, each->name) : nullptr;
-    if (!there || there->id != each->id) continue;
+    const StreamPtr stored_stream = has_chunks(each) ? find_stream(stored, each->name) : nullptr;
+    if (!stored_stream || stored_stream->id != each->id) continue;
     Stream shorter = *each;
-    shorter.chunks = each->chunks.from(there->tail_start() - share);
+    shorter.chunks = each->chunks.from(stored_stream->tail_start() - share);
     each = std::make_shared<const Stream>(std::move(shorter));
   }
   return make(std::move(next));

@@ -75,16 +75,18 @@ struct Stream {
   // Whether an offset with this id still refers to the same bytes as when it was issued. `position` may
   // exceed `length`.
   [[nodiscard]] bool has_offset(std::int64_t offset_id, std::int64_t position) const;
+  // The position at which `tail` begins, and the first position that is still in memory.
   [[nodiscard]] std::int64_t tail_start() const { return length - std::ssize(tail); }
   [[nodiscard]] std::int64_t memory_start() const {
     return chunks.empty() ? tail_start() : chunks.begin()->start;
   }
   [[nodiscard]] std::optional<Producer> producer(const std::string& producer_id) const;
+  // Whether using the stream now has to extend its expiry.
   [[nodiscard]] bool needs_renewal(WallTime now) const { return lifetime && expires < now + *lifetime; }
 };
 using StreamPtr = std::shared_ptr<const Stream>;
 
-void note_producer(std::string& producers, const Producer&);  // updates Stream::producers
+void record_producer(std::string& producers, const Producer&);  // updates Stream::producers
 // Whether a reader would find no difference. Either may be null.
 [[nodiscard]] bool have_same_content(const StreamPtr&, const StreamPtr&);
 
@@ -94,6 +96,7 @@ struct StreamChange {
   Kind kind = Kind::renew;
   std::string name{}, type{};
   keys::ValuePtr data{};  // null: none
+  // Whether the stream is closed after the data has been appended.
   bool closes = false;
   std::int64_t length_max = 0;  // the maximum length of the stream, in bytes
   std::int64_t id = 0;          // the Stream::id to create or to change; 0: any stream of this name
@@ -143,7 +146,7 @@ class Streams final : public keys::Part {
   // If the chunks in memory exceed limits::streams_cached_bytes, drops the oldest of those that are already
   // in `stored`.
   [[nodiscard]] keys::PartPtr trimmed(const keys::Parts& stored, keys::Version) const override;
-  [[nodiscard]] std::size_t cached_bytes() const override { return bytes; }
+  [[nodiscard]] std::size_t cached_bytes() const override { return bytes; }  // for state.memory
   [[nodiscard]] WallTime lasts_until() const override { return expires; }
 
   std::vector<StreamPtr> streams;
@@ -160,7 +163,7 @@ class Streams final : public keys::Part {
 // Returns the change with its `id` filled in, so that it can't apply to a later stream of the same name.
 [[nodiscard]] StreamChange with_stream_id(StreamChange, const StreamsPtr&, WallTime now, Rng&);
 // Returns whether the change can be applied, or else why not.
-[[nodiscard]] StreamVerdict judge(const StreamsPtr&, const StreamChange&, WallTime now);
+[[nodiscard]] StreamVerdict judge_stream_change(const StreamsPtr&, const StreamChange&, WallTime now);
 
 // The predicate with which a long poll watches a key: whether a commit has changed what a reader of the
 // stream sees.
@@ -178,7 +181,9 @@ class StreamsType final : public keys::PartType {
  public:
   StreamsType() : PartType(type_tag<Streams>) {}
 
+  // Returns false if one of the changes no longer applies.
   [[nodiscard]] bool apply(keys::Draft&) const override;
+  // Adds the changes to what a turn has used. Returns the text of the limit if that is exceeded, or else "".
   [[nodiscard]] std::string add_usage(keys::TurnUsage&, const keys::Operations&) const override;
 };
 

@@ -32,12 +32,13 @@ bool ApiRequest::add(std::string_view body) {
   return true;
 }
 
-api::Response ApiRequest::answer(const Context& context, const Since& since) const {
+api::Response ApiRequest::answer(const Context& context, const WaitState& wait_state) const {
   const std::string_view target = target_;
-  const auto mark = target.find('?');
-  const api::Request request{method_, target.substr(0, mark),
-                             mark == std::string_view::npos ? std::string_view() : target.substr(mark + 1),
-                             body_, last_event_id_};
+  const auto query_start = target.find('?');
+  const api::Request request{
+      method_, target.substr(0, query_start),
+      query_start == std::string_view::npos ? std::string_view() : target.substr(query_start + 1), body_,
+      last_event_id_};
   const auto served_by = [&context](std::string_view key) {
     return std::string(place_of(context, key).member.name);
   };
@@ -47,10 +48,10 @@ api::Response ApiRequest::answer(const Context& context, const Since& since) con
       api::handle({.view = *context.view,
                    .metrics = context.all_metrics,
                    .now = net::wall_now(),
-                   .waited = since.waited,
-                   .polls_full = !since.is_polling && context.watches->polls_full(*client_),
+                   .waited = wait_state.waited,
+                   .polls_full = !wait_state.is_polling && context.watches->polls_full(*client_),
                    .streams_full = streams >= limits::event_streams,
-                   .stats = since.stats,
+                   .stats = wait_state.stats,
                    .logs_full = logs >= limits::log_streams,
                    .recent_log = obs::recent_log,
                    .served_by = served_by},
@@ -75,13 +76,13 @@ Watch::Watch(Context& context, Downstream& downstream, ApiRequest request, api::
       is_head_request_(to_head),
       poll_counter_(Watches::poll_counter_of(request_.client())),
       subscription_(initial.subscription),
-      index_(context.view->index),
+      view_index_(context.view->index),
       timer_(context.timers, [this] { on_timer(); }) {
-  context_.watches->all_.push_back(this);
+  context_.watches->open_watches_.push_back(this);
   switch (kind_) {
     case api::Later::no: break;
     case api::Later::poll:
-      ++context_.watches->polls_[poll_counter_];
+      ++context_.watches->long_poll_counts_[poll_counter_];
       context_.metrics.long_polls.add(1);
       timer_.after(initial.wait);
       break;
@@ -93,7 +94,7 @@ Watch::Watch(Context& context, Downstream& downstream, ApiRequest request, api::
     case api::Later::logs:
       context_.metrics.log_streams.add(1);
       begin_stream(initial);
-      read_log(initial.log_level);
+      subscribe_to_log(initial.log_level);
       break;
   }
 }
@@ -106,17 +107,17 @@ void Watch::cancel() {
   switch (std::exchange(kind_, api::Later::no)) {
     case api::Later::no: return;
     case api::Later::poll:
-      --context_.watches->polls_[poll_counter_];
+      --context_.watches->long_poll_counts_[poll_counter_];
       context_.metrics.long_polls.add(-1);
       break;
     case api::Later::stream: context_.metrics.event_streams.add(-1); break;
     case api::Later::stats: break;
     case api::Later::logs: context_.metrics.log_streams.add(-1); break;
   }
-  log_.reset();
+  log_tap_.reset();
   timer_.cancel();
   alive_.reset();
-  std::erase(context_.watches->all_, this);
+  std::erase(context_.watches->open_watches_, this);
 }
 
 void Watch::answer(const api::Response& response) {
@@ -127,7 +128,7 @@ void Watch::answer(const api::Response& response) {
 void Watch::view_changed() {
   switch (kind_) {
     case api::Later::poll:
-      if (std::exchange(index_, context_.view->index) != context_.view->index) poll_again(false);
+      if (std::exchange(view_index_, context_.view->index) != context_.view->index) poll_again(false);
       return;
     case api::Later::stream: return write_pending();
     case api::Later::no:
@@ -178,13 +179,13 @@ void Watch::write_pending() {
     if (backlog >= limits::event_backlog_bytes) return;
     const std::string text = next_piece(limits::event_backlog_bytes - backlog);
     if (text.empty()) return;
-    quiet_ = false;
+    wrote_nothing_ = false;
     downstream_.send_reply_body(text);
   }
 }
 
 std::string Watch::next_piece(std::size_t room) {
-  if (kind_ == api::Later::logs) return next_lines(room);
+  if (kind_ == api::Later::logs) return next_log_lines(room);
   const auto piece = subscription_->next(*context_.view, net::wall_now(), room);
   if (piece.reset) context_.metrics.event_resets.add();
   return piece.text;
@@ -192,20 +193,20 @@ std::string Watch::next_piece(std::size_t room) {
 
 // --- the log
 
-void Watch::read_log(obs::Level level) {
-  log_.emplace(level, [this, alive = std::weak_ptr(alive_), &io = context_.io] {
+void Watch::subscribe_to_log(obs::Level level) {
+  log_tap_.emplace(level, [this, alive = std::weak_ptr(alive_), &io = context_.io] {
     boost::asio::post(io, [this, alive] {
       if (!alive.expired()) write_pending();
     });
   });
 }
 
-std::string Watch::next_lines(std::size_t room) {
-  if (!log_) return {};
-  auto [text, lost] = log_->take(room);
+std::string Watch::next_log_lines(std::size_t room) {
+  if (!log_tap_) return {};
+  auto [text, lost] = log_tap_->take(room);
   if (lost == 0) return text;
   context_.metrics.log_stream_lost.add(lost);
-  return obs::lost_line(lost) + text;
+  return obs::lines_lost_notice(lost) + text;
 }
 
 // An idle stream sends an SSE comment periodically, so that each side can detect that the other is gone. A
@@ -213,7 +214,7 @@ std::string Watch::next_lines(std::size_t room) {
 void Watch::check_stream_health() {
   const Instant now = Clock::now();
   const std::size_t backlog = downstream_.reply_backlog();
-  if (backlog == 0 || backlog < backlog_)
+  if (backlog == 0 || backlog < last_backlog_)
     stuck_since_ = never;
   else if (stuck_since_ == never)
     stuck_since_ = now;
@@ -222,10 +223,11 @@ void Watch::check_stream_health() {
     cancel();
     return downstream_.abort_reply();
   }
-  const bool silent = kind_ == api::Later::stream && backlog == 0;  // log streams have no SSE comments
-  if (silent && std::exchange(quiet_, true))
+  const bool is_idle_event_stream =
+      kind_ == api::Later::stream && backlog == 0;  // log streams have no SSE comments
+  if (is_idle_event_stream && std::exchange(wrote_nothing_, true))
     downstream_.send_reply_body(subscription_->comment(*context_.view));
-  backlog_ = downstream_.reply_backlog();
+  last_backlog_ = downstream_.reply_backlog();
   timer_.after(limits::event_comment_time);
 }
 
@@ -243,13 +245,13 @@ void Watch::gather_stats() {
 // --- all watches
 
 void Watches::on_view() {
-  const auto all = all_;
-  for (Watch* watch : all) watch->view_changed();
+  const auto snapshot = open_watches_;
+  for (Watch* watch : snapshot) watch->view_changed();
 }
 
 void Watches::end_all() {
-  const auto all = all_;
-  for (Watch* watch : all) watch->end();
+  const auto snapshot = open_watches_;
+  for (Watch* watch : snapshot) watch->end();
 }
 
 }  // namespace ringside::worker

@@ -28,12 +28,13 @@ class ApiRequest {
   [[nodiscard]] bool begin(const http::RequestHead&, const Client&);
   [[nodiscard]] bool add(std::string_view body);
   // Tells answer() what a deferred request has already waited for.
-  struct Since {
-    bool is_polling = false;  // the request already counts towards limits::long_polls
-    bool waited = false;
-    const api::Stats* stats = nullptr;
+  struct WaitState {
+    bool is_polling = false;            // the request already counts towards limits::long_polls
+    bool waited = false;                // the wait is over, because of the timeout or a shutdown
+    const api::Stats* stats = nullptr;  // the statistics of all workers, once they are collected
   };
-  [[nodiscard]] api::Response answer(const Context&, const Since&) const;
+  // Computes the response. Its `later` field says whether the request has to wait or stream.
+  [[nodiscard]] api::Response answer(const Context&, const WaitState&) const;
 
   [[nodiscard]] const Client& client() const { return *client_; }
   [[nodiscard]] const std::string& authority() const { return authority_; }
@@ -82,10 +83,10 @@ class Watch {
 
  private:
   void begin_stream(const api::Response& initial);
-  void read_log(obs::Level);
+  void subscribe_to_log(obs::Level);
   // These return the next output of a stream or of the log; `room` is the free buffer space in bytes.
   [[nodiscard]] std::string next_piece(std::size_t room);
-  [[nodiscard]] std::string next_lines(std::size_t room);
+  [[nodiscard]] std::string next_log_lines(std::size_t room);
   void gather_stats();
   void write_pending();
   void on_timer();
@@ -99,13 +100,13 @@ class Watch {
   ApiRequest request_;
   api::Later kind_;  // what the request waits for or streams; `no`: finished
   bool is_head_request_;
-  std::size_t poll_counter_;  // index in Watches::polls_
+  std::size_t poll_counter_;  // index in Watches::long_poll_counts_
   std::optional<api::Subscription> subscription_;
-  std::optional<obs::LogTap> log_;
-  std::uint64_t index_;          // index of the view that a long poll's client already has
-  bool quiet_ = true;            // nothing was written to the stream since check_stream_health() last ran
-  std::size_t backlog_ = 0;      // bytes of unread output when check_stream_health() last ran
-  Instant stuck_since_ = never;  // when the reader stopped making progress
+  std::optional<obs::LogTap> log_tap_;
+  std::uint64_t view_index_;      // index of the view that a long poll's client already has
+  bool wrote_nothing_ = true;     // nothing was written to the stream since check_stream_health() last ran
+  std::size_t last_backlog_ = 0;  // bytes of unread output when check_stream_health() last ran
+  Instant stuck_since_ = never;   // when the reader stopped making progress
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // posted callbacks run only while this is set
   net::Timer timer_;
 };
@@ -113,11 +114,12 @@ class Watch {
 // All watches of one worker.
 class Watches {
  public:
+  // Whether the limit on long polls has been reached for this client's listener.
   [[nodiscard]] bool polls_full(const Client& client) const noexcept {
-    return polls_[poll_counter_of(client)] >= limits::long_polls;
+    return long_poll_counts_[poll_counter_of(client)] >= limits::long_polls;
   }
-  void on_view();
-  void end_all();
+  void on_view();  // call when the cluster's state has changed
+  void end_all();  // call when the worker shuts down
 
  private:
   friend class Watch;
@@ -126,8 +128,8 @@ class Watches {
   [[nodiscard]] static std::size_t poll_counter_of(const Client& client) {
     return client.listener == Listener::telemetry ? 1 : 0;
   }
-  std::vector<Watch*> all_;
-  std::array<std::size_t, 2> polls_{};
+  std::vector<Watch*> open_watches_;
+  std::array<std::size_t, 2> long_poll_counts_{};
 };
 
 }  // namespace ringside::worker

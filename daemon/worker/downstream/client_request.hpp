@@ -33,18 +33,18 @@ class PendingCommand {
   using OnReply = std::function<void(const api::Response&)>;
 
   void start(Context& context, api::Command command, OnReply on_reply) {
-    waiting_ = std::make_shared<OnReply>(std::move(on_reply));
+    on_reply_ = std::make_shared<OnReply>(std::move(on_reply));
     context.control->run(std::move(command),
-                         [weak = std::weak_ptr(waiting_), &io = context.io](api::Response reply) {
+                         [weak = std::weak_ptr(on_reply_), &io = context.io](api::Response reply) {
                            boost::asio::post(io, [weak, reply = std::move(reply)] {
                              if (const auto waiting = weak.lock()) (*waiting)(reply);
                            });
                          });
   }
-  void forget() { waiting_.reset(); }
+  void forget() { on_reply_.reset(); }
 
  private:
-  std::shared_ptr<OnReply> waiting_;
+  std::shared_ptr<OnReply> on_reply_;
 };
 
 class ClientRequest;
@@ -54,36 +54,36 @@ class BodyKeySearch : public SearchHook {
  public:
   BodyKeySearch(Context& context, ClientRequest& owner, const http::RequestHead& request_head,
                 const Client& from)
-      : request(owner), client(from), table(context.routes.back()), used_(context.key_body_bytes) {
+      : request(owner), client(from), table(context.routes.back()), worker_bytes_(context.key_body_bytes) {
     context.open_searches.push_back(*this);
     head.assign(request_head);
     head.get().expect_continue = false;  // this node sends 100 Continue itself
   }
-  ~BodyKeySearch() { used_ -= bytes_; }
+  ~BodyKeySearch() { worker_bytes_ -= reserved_bytes_; }
   BodyKeySearch(const BodyKeySearch&) = delete;
   BodyKeySearch& operator=(const BodyKeySearch&) = delete;
 
   // Reserves `bytes` of the worker's budget until this object is destroyed. Returns false if that would
   // exceed limits::key_bodies_bytes.
   [[nodiscard]] bool reserve(std::size_t bytes) {
-    if (used_ + bytes > limits::key_bodies_bytes) return false;
-    used_ += bytes;
-    bytes_ += bytes;
+    if (worker_bytes_ + bytes > limits::key_bodies_bytes) return false;
+    worker_bytes_ += bytes;
+    reserved_bytes_ += bytes;
     return true;
   }
-  [[nodiscard]] std::size_t bytes() const { return bytes_; }
+  [[nodiscard]] std::size_t bytes() const { return reserved_bytes_; }
 
   ClientRequest& request;
   const Instant began = Clock::now();
   const Client& client;        // belongs to the connection
   const routes::Table& table;  // the routes when the request began; a reload doesn't affect them
   OwnedHead head;
-  std::vector<char> text;  // the body so far; unlike a string, a vector reserves the exact capacity
-  bool is_enough = false;  // the key can be determined without the rest of the body
+  std::vector<char> text;           // the body so far; unlike a string, a vector reserves the exact capacity
+  bool has_enough_for_key = false;  // the key can be determined without the rest of the body
 
  private:
-  std::size_t& used_;
-  std::size_t bytes_ = 0;
+  std::size_t& worker_bytes_;
+  std::size_t reserved_bytes_ = 0;
 };
 
 class ClientRequest {
@@ -134,7 +134,7 @@ class ClientRequest {
   // stage calls Downstream::hand_over().
   void forward(const http::RequestHead&, const Route&, const Client&, std::unique_ptr<Takeover> pending);
   [[nodiscard]] Downstream& connection() const { return connection_; }
-  [[nodiscard]] AccessRecord* access_record() const { return record_.get(); }  // null: not logged
+  [[nodiscard]] AccessRecord* access_record() const { return access_record_.get(); }  // null: not logged
 
   // --- called by the connection to report what it has sent
   void continue_sent();  // 100 Continue was sent; restarts the body's timeout
@@ -156,8 +156,10 @@ class ClientRequest {
   [[nodiscard]] bool may_ask_to_reconnect() const {
     return (is_taken_over() && takeover_->is_session()) || kind_ == Kind::refusal;
   }
-  [[nodiscard]] bool refused() const { return refused_; }  // if true, the request body may be partly unread
-  [[nodiscard]] bool to_head() const { return is_head_request_; }
+  [[nodiscard]] bool refused() const {
+    return was_refused_;
+  }  // if true, the request body may be partly unread
+  [[nodiscard]] bool to_head() const { return is_head_request_; }  // the method is HEAD
   [[nodiscard]] bool has_response() const { return response_began_; }
   // Returns the time from which the request's body counts as stalled (limits::stall_time). Returns `never` if
   // the request isn't waiting for its body, or is an established gRPC call.
@@ -177,21 +179,22 @@ class ClientRequest {
     refusal,   // a WebSocket or an EventSource that is being asked to reconnect
   };
 
-  void begin_search(const http::RequestHead&, const Client&);
+  void begin_key_search(const http::RequestHead&, const Client&);
   void buffer_and_search(std::string_view data);
-  void end_search(const http::Trailers&);
+  void end_key_search(const http::Trailers&);
+  // Reserves memory for the body, evicting other searches if needed. Returns false if there is none.
   [[nodiscard]] bool reserve_for_search(std::size_t bytes);
-  void refuse_search();
-  void log_key(const Route&);
+  void refuse_key_search();
+  void add_key_to_access_record(const Route&);
   void begin_api(const http::RequestHead&, const Client&, bool end);
   void begin_adapter(const http::RequestHead&, const Client&, bool end);
   [[nodiscard]] bool may_be_grpc_stream() const;
-  void await_body();
+  void start_body_timeout();
   void answer_api();
-  void answer(const api::Response&);
+  void send_response(const api::Response&);  // sends a complete response that ringside has generated
   // Finishes the delayed response of Kind::refusal.
   void end_refusal();
-  void check_body();
+  void check_body_progress();
   [[nodiscard]] bool is_backpressured() const;
   [[nodiscard]] ExchangeHandle& exchange() {
     exchange_.restore();
@@ -206,21 +209,21 @@ class ClientRequest {
   Context& context_;
   Downstream& connection_;
   Kind kind_ = Kind::none;
-  bool is_head_request_ = false, grpc_ = false;
+  bool is_head_request_ = false, is_grpc_call_ = false;
   bool from_peer_ = false;
-  bool body_ended_ = false, refused_ = false, response_began_ = false;
-  bool tunnel_ = false;  // the connection has been upgraded
-  forward::BodyPace pace_;
-  std::unique_ptr<ApiRequest> api_;                  // only for a request for the API; usually null
-  std::unique_ptr<BodyKeySearch> search_;            // usually null; kept while the exchange buffers the body
+  bool body_ended_ = false, was_refused_ = false, response_began_ = false;
+  bool is_tunnel_ = false;  // the connection has been upgraded
+  forward::BodyPace body_pace_;
+  std::unique_ptr<ApiRequest> api_request_;          // only for a request for the API; usually null
+  std::unique_ptr<BodyKeySearch> key_search_;        // usually null; kept while the exchange buffers the body
   std::unique_ptr<api::Response> delayed_response_;  // the 101 that Kind::refusal delays
   PendingCommand command_;
-  std::unique_ptr<Watch> watch_;             // kept until the next request begins
-  std::unique_ptr<ScatterCall> scatter_;     // kept until the next request begins
-  std::unique_ptr<Takeover> takeover_;       // kept until the next request begins
-  std::unique_ptr<AdapterRequest> adapter_;  // only on the adapter's listener
-  std::unique_ptr<AccessRecord> record_;     // null: the request gets no line in the access log
-  net::Timer timer_;                         // detects a body that arrives too slowly
+  std::unique_ptr<Watch> watch_;                 // kept until the next request begins
+  std::unique_ptr<ScatterCall> scatter_;         // kept until the next request begins
+  std::unique_ptr<Takeover> takeover_;           // kept until the next request begins
+  std::unique_ptr<AdapterRequest> adapter_;      // only on the adapter's listener
+  std::unique_ptr<AccessRecord> access_record_;  // null: the request gets no line in the access log
+  net::Timer timer_;                             // detects a body that arrives too slowly
   ExchangeHandle exchange_;
 };
 

@@ -25,7 +25,7 @@ constexpr std::size_t idle_reader_bytes = 512;       // max buffer of a socket o
 constexpr std::size_t idle_client_bytes = 8 * 1024;  // max buffer of a connection between requests
 constexpr std::string_view continue_line = "HTTP/1.1 100 Continue\r\n\r\n";
 
-std::string last_response(const api::Response& response) {
+std::string serialize_final_response(const api::Response& response) {
   http::ResponseHead head = head_of(response);
   head.keep_alive = response.status == 101;
   std::string out;
@@ -35,7 +35,7 @@ std::string last_response(const api::Response& response) {
 
 void log_refusal(Context& context, std::string_view event, std::string_view from, std::size_t limit,
                  std::string_view remedy) {
-  if (!context.turned_away.due(Clock::now())) return;
+  if (!context.refused_client_log.due(Clock::now())) return;
   obs::log(obs::Level::warn, event,
            {{"from", from},
             {"cause", "this worker has reached its limit of " + std::to_string(limit) + " connections"},
@@ -72,15 +72,15 @@ ClientSession::~ClientSession() {
 void ClientSession::on_bytes() {
   if (state_ == State::closed) return;
   if (state_ == State::lingering) {
-    discarded_ += stream_.buffered().size();
+    discarded_bytes_ += stream_.buffered().size();
     stream_.consume(stream_.buffered().size());
-    if (discarded_ > limits::linger_bytes) close();
+    if (discarded_bytes_ > limits::linger_bytes) close();
     return;
   }
-  process();
+  process_input();
 }
 
-void ClientSession::process() {
+void ClientSession::process_input() {
   for (;;) {
     switch (state_) {
       case State::greeting:
@@ -111,7 +111,7 @@ bool ClientSession::read_proxy_header() {
   if (std::holds_alternative<proxy_protocol::NeedMore>(step)) return false;
   if (const auto* refusal = std::get_if<proxy_protocol::Refusal>(&step)) {
     context_.metrics.proxy_headers_refused.add();
-    if (context_.bad_proxy_headers.due(Clock::now())) {
+    if (context_.bad_proxy_header_log.due(Clock::now())) {
       obs::log(obs::Level::warn, "proxy_header_refused",
                {{"from", client_.address},
                 {"cause", refusal->reason},
@@ -157,9 +157,9 @@ bool ClientSession::read_head() {
   if (bytes.empty() || !is_http1()) return false;
   auto step = parser_.next(bytes);
   if (std::holds_alternative<http1::NeedMore>(step)) {
-    if (!head_timed_)
+    if (!head_timer_running_)
       timer_.after(context_.client_limits.head_time);  // one timeout for all headers, not one per read
-    head_timed_ = true;
+    head_timer_running_ = true;
     return false;
   }
   if (const auto* refusal = std::get_if<http1::Refusal>(&step)) {
@@ -173,7 +173,7 @@ bool ClientSession::read_head() {
   }
   const auto& complete = std::get<http1::Complete<http::RequestHead>>(step);
   timer_.cancel();
-  head_timed_ = false;
+  head_timer_running_ = false;
   context_.metrics.bytes_in.add(complete.length);
   stream_.consume(complete.length);  // leaves the bytes in place, so the head's string_views stay valid
   begin(*complete.head);
@@ -197,43 +197,43 @@ void ClientSession::begin(const http::RequestHead& head) {
   state_ = State::request;
   keep_alive_ = head.keep_alive && !head.http10;
   http10_ = head.http10;
-  follows_unread_ = stream_.backlog() > 0;
+  follows_unread_response_ = stream_.backlog() > 0;
   expects_continue_ = head.expect_continue;
-  body_left_ = head.framing.kind == http::BodyKind::chunked ||
-               (head.framing.kind == http::BodyKind::length && head.framing.length > 0);
-  body_ = http1::BodyReader(head.framing, http_limits);
-  request_.begin(head, client_, !body_left_);
+  has_unread_body_ = head.framing.kind == http::BodyKind::chunked ||
+                     (head.framing.kind == http::BodyKind::length && head.framing.length > 0);
+  body_reader_ = http1::BodyReader(head.framing, http_limits);
+  request_.begin(head, client_, !has_unread_body_);
   // The client may already have closed its side: with this request, or while an earlier one was in progress.
-  if (state_ == State::request && !body_left_ && stream_.half_closed()) await_response();
+  if (state_ == State::request && !has_unread_body_ && stream_.half_closed()) start_half_close_timeout();
 }
 
 void ClientSession::read_body() {
-  while (state_ == State::request && body_left_) {
+  while (state_ == State::request && has_unread_body_) {
     const std::size_t room = request_.body_room();
     if (room == 0) return stream_.pause();
-    auto step = body_.next(stream_.buffered().substr(0, room));
+    auto step = body_reader_.next(stream_.buffered().substr(0, room));
     if (const auto* refusal = std::get_if<http1::Refusal>(&step))
       return request_.fail({.code = api::Code::bad_request,
                             .detail = std::string(refusal->reason),
                             .status = refusal->status});
     const auto piece = std::get<http1::BodyReader::Piece>(step);
-    if (!request_.count_body(piece.data.size(), body_.announced())) return;
+    if (!request_.count_body(piece.data.size(), body_reader_.announced())) return;
     if (!piece.data.empty()) expects_continue_ = false;
     context_.metrics.bytes_in.add(piece.consumed);
     request_.body(piece.data);
     if (state_ != State::request) return;  // already responded, so drop the body
     stream_.consume(piece.consumed);
     if (piece.finished) {
-      body_left_ = false;
-      request_.body_end(body_.trailers());
-      if (state_ == State::request && stream_.half_closed()) await_response();
+      has_unread_body_ = false;
+      request_.body_end(body_reader_.trailers());
+      if (state_ == State::request && stream_.half_closed()) start_half_close_timeout();
     } else if (piece.consumed == 0) {
       break;
     }
   }
-  if (state_ == State::request && body_left_ && stream_.half_closed() && stream_.buffered().empty()) {
+  if (state_ == State::request && has_unread_body_ && stream_.half_closed() && stream_.buffered().empty()) {
     if (!upgraded_) return close();  // the rest of the request will never arrive
-    body_left_ = false;
+    has_unread_body_ = false;
     request_.body_end({});
   }
   stream_.read();
@@ -259,9 +259,9 @@ void ClientSession::send_continue() {
 // response bodies that end when the connection does.
 void ClientSession::send_upgrade_response(const http::ResponseHead& reply) {
   request_.response_began(reply);
-  upgraded_ = body_left_ = true;
+  upgraded_ = has_unread_body_ = true;
   keep_alive_ = chunked_reply_ = false;
-  body_ = http1::BodyReader({http::BodyKind::until_close, 0});
+  body_reader_ = http1::BodyReader({http::BodyKind::until_close, 0});
   http1::write(stream_.out(), reply);
   context_.batch.flush(*this);
 }
@@ -271,14 +271,14 @@ void ClientSession::send_reply(const http::ResponseHead& reply, bool end) {
   http::ResponseHead& head = context_.scratch_reply;
   head = reply;
   context_.date.add_to(head);
-  reply_moved_ = true;
+  reply_progressed_ = true;
   request_.response_began(head);
-  const bool measured = head.framing.kind == http::BodyKind::length;
-  chunked_reply_ = !end && !measured && !http10_;
-  if (!measured && (chunked_reply_ || head.framing.kind != http::BodyKind::none))
+  const bool has_length = head.framing.kind == http::BodyKind::length;
+  chunked_reply_ = !end && !has_length && !http10_;
+  if (!has_length && (chunked_reply_ || head.framing.kind != http::BodyKind::none))
     head.framing.kind = http::BodyKind::chunked;
   // The connection closes after this response if the request was refused or its body is not fully read.
-  keep_alive_ = keep_alive_ && !body_left_ && !request_.refused();
+  keep_alive_ = keep_alive_ && !has_unread_body_ && !request_.refused();
   // A drain turns keep-alive off, so that connections close gradually, while this node can still serve a
   // client that reconnects immediately.
   if (context_.draining || context_.view->drain.state != api::DrainState::none) keep_alive_ = false;
@@ -310,7 +310,7 @@ void ClientSession::send_reply_body_of(net::Pipe& pipe) {
 }
 
 void ClientSession::reply_body_sent(std::size_t bytes) {
-  reply_moved_ = true;
+  reply_progressed_ = true;
   context_.metrics.bytes_out.add(bytes);
   request_.response_sent(bytes);
   context_.batch.flush(*this);
@@ -341,7 +341,7 @@ std::int64_t ClientSession::reply_progress(std::int64_t sent) {
 }
 
 void ClientSession::more_body() {
-  if (state_ != State::request || !body_left_) return;
+  if (state_ != State::request || !has_unread_body_) return;
   request_.body_room_grew();
   read_body();
 }
@@ -351,11 +351,11 @@ void ClientSession::more_body() {
 void ClientSession::response_finished() {
   timer_.cancel();
   request_.response_ended();
-  if (!follows_unread_) {
+  if (!follows_unread_response_) {
     idle_since_ = Clock::now();
     unread_when_idle_ = stream_.backlog() >= limits::stall_bytes ? bytes_in_transit(stream_) : 0;
   }
-  if (!keep_alive_ || body_left_) return linger();
+  if (!keep_alive_ || has_unread_body_) return linger();
   state_ = State::answered;
   context_.batch.flush(*this);
 }
@@ -364,7 +364,7 @@ void ClientSession::response_finished() {
 // would reset the connection, and the client could lose the end of the response.
 void ClientSession::linger() {
   state_ = State::lingering;
-  discarded_ = 0;
+  discarded_bytes_ = 0;
   stream_.consume(stream_.buffered().size());
   stream_.read();
   context_.batch.flush(*this);
@@ -380,10 +380,10 @@ void ClientSession::flush() {
   }
   stream_.flush();
   if (state_ == State::request && stream_.backlog() == 0) return on_drained();
-  if (state_ == State::answered) next_request();
+  if (state_ == State::answered) begin_next_request();
 }
 
-void ClientSession::next_request() {
+void ClientSession::begin_next_request() {
   // The next request waits while too much output is unread. Otherwise pipelined responses could exhaust
   // memory.
   timer_.after(context_.client_limits.idle_time);
@@ -394,14 +394,14 @@ void ClientSession::next_request() {
   if (stream_.has_buffer_above(idle_client_bytes))
     timer_.at(std::min<Instant>(timer_.due(), answered_at_ + limits::idle_buffer_time));
   if (context_.draining) drain();
-  process();
+  process_input();
   if (state_ == State::head && stream_.half_closed()) return close_after_output();
   if (state_ != State::closed) stream_.read();
 }
 
 // Whether the connection is between two requests, and may stay open.
 bool ClientSession::awaits_next_request() const {
-  return answered_at_ != never && !head_timed_ && !context_.draining &&
+  return answered_at_ != never && !head_timer_running_ && !context_.draining &&
          Clock::now() < answered_at_ + context_.client_limits.idle_time;
 }
 
@@ -448,7 +448,8 @@ void ClientSession::on_eof() {
   switch (state_) {
     case State::request:
       if (upgraded_) return read_body();
-      return body_left_ ? close() : await_response();  // an incomplete body can never be finished now
+      return has_unread_body_ ? close()
+                              : start_half_close_timeout();  // an incomplete body can never be finished now
     case State::answered: return;
     case State::greeting:
     case State::head: return close_after_output();
@@ -461,7 +462,7 @@ void ClientSession::on_eof() {
 
 void ClientSession::on_broken(boost::system::error_code error) {
   const auto* tls = stream_.tls();
-  note_bad_handshake(tls != nullptr && tls->error() == error ? tls->why() : error.message());
+  report_failed_handshake(tls != nullptr && tls->error() == error ? tls->why() : error.message());
   // Input that the WebSocket couldn't accept earlier may still contain its last messages and its Close frame.
   if (state_ == State::request && upgraded_ && request_.is_taken_over()) request_.body(stream_.buffered());
   close();
@@ -476,26 +477,26 @@ void ClientSession::on_reset() {
 
 // A FIN doesn't tell us whether the client has gone or is still reading (`nc -N`, old scripts), so the app
 // gets limits::half_closed_time to respond. This time limit doesn't apply to admin commands.
-void ClientSession::await_response() {
+void ClientSession::start_half_close_timeout() {
   if (request_.is_command()) return;
   if (!request_.client_ended()) return close();
-  reply_moved_ = false;
+  reply_progressed_ = false;
   timer_.after(limits::half_closed_time);
 }
 
 // Runs periodically after the client's half-close, and ends the request unless the response makes progress.
 // If the client is slow to read, the exchange enforces the timeout instead.
-void ClientSession::check_response() {
-  if (std::exchange(reply_moved_, false) || stream_.backlog() > 0)
+void ClientSession::check_half_close_timeout() {
+  if (std::exchange(reply_progressed_, false) || stream_.backlog() > 0)
     return timer_.after(limits::half_closed_time);
   if (request_.has_response()) return abort_reply();
   request_.time_out_half_closed();
 }
 
-void ClientSession::note_bad_handshake(std::string_view cause) {
-  if (stream_.tls() == nullptr || secured_) return;
+void ClientSession::report_failed_handshake(std::string_view cause) {
+  if (stream_.tls() == nullptr || tls_established_) return;
   context_.metrics.client_tls_refused.add();
-  if (!context_.bad_handshakes.due(Clock::now())) return;
+  if (!context_.bad_handshake_log.due(Clock::now())) return;
   obs::log(obs::Level::info, "client_tls_refused", {{"from", client_.address}, {"cause", cause}});
 }
 
@@ -511,10 +512,10 @@ void ClientSession::on_timer() {
         return refuse_unread({.code = api::Code::bad_request,
                               .detail = "the request headers took too long to arrive",
                               .status = 408});
-      note_bad_handshake("it took too long");
+      report_failed_handshake("it took too long");
       return context_.draining ? close_after_output()
                                : close();  // a drain must not truncate the last response
-    case State::request: return check_response();
+    case State::request: return check_half_close_timeout();
     case State::answered:
     case State::lingering:
     case State::closed: return close();
@@ -534,7 +535,7 @@ void turn_away(Context& context, net::Socket socket, const Client& client, std::
   context.metrics.clients_refused.add();
   log_refusal(context, "client_refused", client.address, limit, client_remedy);
   if (client.secured) return;
-  static const std::string error = last_response(api::render(
+  static const std::string error = serialize_final_response(api::render(
       {.code = api::Code::overloaded, .detail = "this worker has reached its limit of client connections"}));
   std::array<char, 16 * 1024> unread;
   const auto count = ::recv(socket.native_handle(), unread.data(), unread.size(), MSG_DONTWAIT);
@@ -545,8 +546,8 @@ void turn_away(Context& context, net::Socket socket, const Client& client, std::
     const auto* const request = std::get_if<http1::Complete<http::RequestHead>>(&step);
     if (const auto kind = request ? reconnects(*request->head, false) : Reconnects::no;
         kind != Reconnects::no)
-      answer =
-          last_response(ask_to_reconnect(*request->head, kind, {503, api::Code::overloaded}, context.rng));
+      answer = serialize_final_response(
+          ask_to_reconnect(*request->head, kind, {503, api::Code::overloaded}, context.rng));
   }
   (void)::send(socket.native_handle(), answer.data(), answer.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
 }

@@ -33,9 +33,11 @@ class ClientSession final : public Downstream,
     return state_ == State::greeting || (state_ == State::head && !parser_.mid_head());
   }
 
+  // Since when the connection has been idle or stalled. At the connection limit, such ones are closed first.
   [[nodiscard]] Instant evictable_since() const override;
   void close_for_eviction() override { close(); }
 
+  // --- Downstream: output of the current request
   void send_continue() override;
   // Interim responses are dropped, as RFC 8297 3 allows. Some HTTP/1.1 clients, such as Python's `requests`,
   // mistake a 102 or 103 for the final response.
@@ -45,19 +47,23 @@ class ClientSession final : public Downstream,
   void send_reply_body_of(net::Pipe&) override;
   void send_reply_end(const http::Trailers&) override;
   void abort_reply() override;
+  // Lets a feature respond, after the exchange (the routing and relaying of the request) has ended.
   void hand_over(const BeginTakeover& begin) override { request_.hand_over(begin); }
+  // Sends a response that asks the client to reconnect.
   void turn_away(api::Response&& response) override { request_.turn_away(std::move(response)); }
-  [[nodiscard]] std::size_t reply_backlog() const override;
+  [[nodiscard]] std::size_t reply_backlog() const override;  // response bytes that are not yet written
   [[nodiscard]] std::size_t buffer_bytes() const override;
+  // Returns a counter that grows as the client reads the response, of which `sent` bytes have been sent.
   [[nodiscard]] std::int64_t reply_progress(std::int64_t sent) override;
-  void more_body() override;
+  void more_body() override;  // the request has room for more of its body
 
+  // --- events of the socket, and the flush at the end of each loop iteration
   void on_bytes() override;
   void on_eof() override;
-  void on_drained() override;
+  void on_drained() override;  // all buffered output has been written
   void on_broken(boost::system::error_code) override;
   void on_reset() override;
-  void on_secured() override { secured_ = true; }
+  void on_secured() override { tls_established_ = true; }  // the TLS handshake has succeeded
   void flush() override;
   net::Stream* stream_to_flush() override { return state_ == State::closed ? nullptr : &stream_; }
 
@@ -71,7 +77,9 @@ class ClientSession final : public Downstream,
     closed,
   };
 
-  void process();
+  void process_input();
+  // These five return true if process_input() can go on, or false if more input is needed or the connection
+  // has been refused or handed on.
   bool read_preamble();
   bool read_proxy_header();
   bool begin_tls();
@@ -84,15 +92,15 @@ class ClientSession final : public Downstream,
   void send_upgrade_response(const http::ResponseHead&);
   void reply_body_sent(std::size_t bytes);
   void response_finished();
-  void next_request();
+  void begin_next_request();
   [[nodiscard]] bool awaits_next_request() const;
   // Writes the remaining output and discards input for a while, before closing.
   void linger();
   void close_after_output();
   // These limit how long a client that has half-closed the connection waits for its response.
-  void await_response();
-  void check_response();
-  void note_bad_handshake(std::string_view cause);  // reports a failed TLS handshake, if any
+  void start_half_close_timeout();
+  void check_half_close_timeout();
+  void report_failed_handshake(std::string_view cause);  // reports a failed TLS handshake, if any
   void on_timer();
   void close();
 
@@ -103,25 +111,25 @@ class ClientSession final : public Downstream,
   net::Stream stream_;
   net::Timer timer_;
   http1::RequestParser parser_;
-  http1::BodyReader body_;
+  http1::BodyReader body_reader_;
   State state_ = State::greeting;
-  bool head_timed_ = false;      // the timeout for reading the request headers is running
-  bool secured_ = false;         // the TLS handshake has succeeded
-  Instant answered_at_ = never;  // when the last response ended
+  bool head_timer_running_ = false;  // the timeout for reading the request headers is running
+  bool tls_established_ = false;     // the TLS handshake has succeeded
+  Instant answered_at_ = never;      // when the last response ended
   // The request arrived while an earlier response was still unread, so it doesn't reset idle_since_.
-  bool follows_unread_ = false;
+  bool follows_unread_response_ = false;
   std::int64_t unread_when_idle_ = 0;  // bytes_in_transit() at idle_since_; 0: too few to measure a rate
   Instant idle_since_ = Clock::now();  // when the connection began or its last response was complete
 
   // --- state of the current request
-  bool body_left_ = false;  // some of the request body is still buffered or not yet received
+  bool has_unread_body_ = false;  // some of the request body is still buffered or not yet received
   bool keep_alive_ = true;
   bool http10_ = false;
   bool expects_continue_ = false;
   bool chunked_reply_ = false;
-  bool reply_moved_ = false;   // the response has progressed since check_response() last ran
-  bool upgraded_ = false;      // the connection now carries another protocol
-  std::size_t discarded_ = 0;  // input bytes dropped in State::lingering
+  bool reply_progressed_ = false;    // the response has progressed since check_half_close_timeout() last ran
+  bool upgraded_ = false;            // the connection now carries another protocol
+  std::size_t discarded_bytes_ = 0;  // input bytes dropped in State::lingering
 
   ClientRequest request_;
 };

@@ -9,15 +9,16 @@
 
 namespace ringside::worker {
 
-ServedStream::ServedStream(Http2Server& link) : link_(link), request_(link.context_, *this) {}
+ServedStream::ServedStream(Http2Server& link) : server_(link), request_(link.context_, *this) {}
 
 void ServedStream::begin(http2::StreamId id) {
   id_ = id;
-  pending_.clear();
-  taken_ = 0;
-  window_ = StreamWindow(link_.sender_ == Sender::peer ? StreamWindow::Grows::yes : StreamWindow::Grows::no);
+  pending_body_.clear();
+  pending_offset_ = 0;
+  window_ =
+      StreamWindow(server_.sender_ == Sender::peer ? StreamWindow::Grows::yes : StreamWindow::Grows::no);
   trailers_.clear();
-  body_ended_ = gone_ = spliced_ = false;
+  body_ended_ = is_closed_ = spliced_ = false;
   wants_continue_ = true;
 }
 
@@ -38,19 +39,19 @@ void ServedStream::begin_for_client(const http::RequestHead& head, const Client&
   request_.begin(head, client, end);
 }
 
-// Bytes that the request cannot accept yet are buffered in `pending_`, which the stream's flow-control window
-// bounds.
-void ServedStream::take_body(std::string_view data) {
+// Bytes that the request cannot accept yet are buffered in `pending_body_`, which the stream's flow-control
+// window bounds.
+void ServedStream::receive_body(std::string_view data) {
   if (!request_.count_body(data.size()) || !request_.active())
-    return link_.session_.consume(id_, data.size());  // already responded, so drop the body
+    return server_.session_.consume(id_, data.size());  // already responded, so drop the body
   window_.received(data.size());
-  const std::size_t now = pending_.empty() ? std::min(request_.body_room(), data.size()) : 0;
+  const std::size_t now = pending_body_.empty() ? std::min(request_.body_room(), data.size()) : 0;
   if (now > 0) request_.body(data.substr(0, now));
-  pending_.append(data.substr(now));
+  pending_body_.append(data.substr(now));
   pass_body_on();
 }
 
-void ServedStream::take_end(const http::Trailers& trailers) {
+void ServedStream::receive_body_end(const http::Trailers& trailers) {
   trailers_.assign(trailers);
   if (!trailers.empty()) is_large_ = true;  // trailers are rare, so don't bother to measure them
   body_ended_ = true;
@@ -63,131 +64,135 @@ void ServedStream::more_body() {
 }
 
 void ServedStream::pass_body_on() {
-  if (gone_) return;
-  const std::size_t count = std::min(request_.body_room(), pending_.size() - taken_);
+  if (is_closed_) return;
+  const std::size_t count = std::min(request_.body_room(), pending_body_.size() - pending_offset_);
   if (count > 0) {
-    request_.body(std::string_view(pending_).substr(taken_, count));
-    taken_ += count;
-    if (2 * taken_ >= pending_.size()) pending_.erase(0, std::exchange(taken_, 0));
+    request_.body(std::string_view(pending_body_).substr(pending_offset_, count));
+    pending_offset_ += count;
+    if (2 * pending_offset_ >= pending_body_.size())
+      pending_body_.erase(0, std::exchange(pending_offset_, 0));
   }
   open_window();
-  if (pending_.empty() && body_ended_ && request_.active() && !request_.body_finished())
+  if (pending_body_.empty() && body_ended_ && request_.active() && !request_.body_finished())
     request_.body_end(trailers_.get());
 }
 
 // Extends the sender's flow-control window by the bytes that the next hop has accepted.
 void ServedStream::open_window() {
   const std::size_t unsent = limits::stream_window_bytes - request_.body_room();
-  const std::size_t more = window_.give_back(pending_.size() - taken_ + unsent);
+  const std::size_t more = window_.give_back(pending_body_.size() - pending_offset_ + unsent);
   if (more == 0) return;
-  link_.session_.consume(id_, more);
-  link_.wants_flush();
+  server_.session_.consume(id_, more);
+  server_.wants_flush();
 }
 
-void ServedStream::gone() {
-  gone_ = true;
+void ServedStream::on_stream_closed() {
+  is_closed_ = true;
   request_.cancel();
-  std::string().swap(pending_);  // frees the memory, because this object may not be reused for a long time
+  std::string().swap(
+      pending_body_);  // frees the memory, because this object may not be reused for a long time
 }
 
 bool ServedStream::is_reading_responses() const {
-  return !link_.has_too_much_unread();
+  return !server_.has_too_much_unread();
 }
 
 // --- the response
 
 void ServedStream::send_continue() {
-  if (gone_ || body_ended_ || !std::exchange(wants_continue_, false)) return;
-  link_.session_.submit_continue(id_);
-  link_.wants_flush();
+  if (is_closed_ || body_ended_ || !std::exchange(wants_continue_, false)) return;
+  server_.session_.submit_continue(id_);
+  server_.wants_flush();
   request_.continue_sent();
 }
 
 void ServedStream::send_interim(const http::ResponseHead& head) {
-  if (gone_) return;
-  link_.session_.submit_interim(id_, head);
-  link_.wants_flush();
+  if (is_closed_) return;
+  server_.session_.submit_interim(id_, head);
+  server_.wants_flush();
 }
 
 void ServedStream::send_reply(const http::ResponseHead& head, bool end) {
-  if (gone_) return;
-  if (link_.sender_ == Sender::client) {
-    http::ResponseHead dated = head;
-    link_.context_.date.add_to(dated);
-    link_.session_.submit_response(id_, dated, end);
-    request_.response_began(dated);
+  if (is_closed_) return;
+  if (server_.sender_ == Sender::client) {
+    http::ResponseHead head_with_date = head;
+    server_.context_.date.add_to(head_with_date);
+    server_.session_.submit_response(id_, head_with_date, end);
+    request_.response_began(head_with_date);
   } else {
-    link_.session_.submit_response(id_, head, end);
+    server_.session_.submit_response(id_, head, end);
     request_.response_began(head);
   }
   if (end) request_.response_ended();
-  if (end) link_.response_ended(id_);
-  link_.wants_flush();
+  if (end) server_.response_ended(id_);
+  server_.wants_flush();
 }
 
 void ServedStream::send_reply_body(std::string_view data) {
-  if (gone_) return;
-  send_body(link_.session_, link_.stream_, id_, data);
-  body_sent(data.size());
+  if (is_closed_) return;
+  send_body(server_.session_, server_.stream_, id_, data);
+  count_body_sent(data.size());
 }
 
 void ServedStream::send_reply_body_of(net::Pipe& pipe) {
-  if (gone_) return Downstream::send_reply_body_of(pipe);
-  if (link_.sender_ == Sender::peer && !std::exchange(spliced_, true)) link_.session_.report_empty_queue(id_);
+  if (is_closed_) return Downstream::send_reply_body_of(pipe);
+  if (server_.sender_ == Sender::peer && !std::exchange(spliced_, true))
+    server_.session_.report_empty_queue(id_);
   const std::size_t size = pipe.size();
-  send_body(link_.session_, link_.stream_, id_, pipe);
-  body_sent(size);
+  send_body(server_.session_, server_.stream_, id_, pipe);
+  count_body_sent(size);
 }
 
-void ServedStream::body_sent(std::size_t bytes) {
-  link_.count_bytes_out(bytes);
+void ServedStream::count_body_sent(std::size_t bytes) {
+  server_.count_bytes_out(bytes);
   request_.response_sent(bytes);
-  link_.wants_flush();
+  server_.wants_flush();
 }
 
 void ServedStream::send_reply_end(const http::Trailers& trailers) {
-  if (gone_) return;
-  link_.session_.send_end(id_, trailers);
+  if (is_closed_) return;
+  server_.session_.send_end(id_, trailers);
   if (!request_.is_exchange()) request_.response_ended();  // a tunnel continues in the other direction
-  link_.response_ended(id_);
-  link_.wants_flush();
+  server_.response_ended(id_);
+  server_.wants_flush();
 }
 
 void ServedStream::abort_reply() {
-  if (gone_) return;
-  link_.session_.reset(id_, http2::Code::internal_error);
-  link_.wants_flush();
+  if (is_closed_) return;
+  server_.session_.reset(id_, http2::Code::internal_error);
+  server_.wants_flush();
 }
 
-void ServedStream::writable() {
+void ServedStream::on_stream_writable() {
   request_.drained();
 }
 
 std::size_t ServedStream::reply_backlog() const {
-  return gone_ ? 0 : link_.session_.queued(id_);
+  return is_closed_ ? 0 : server_.session_.queued(id_);
 }
 
 // If a stream's flow-control window is open, the socket is its bottleneck, and the streams use the socket in
 // rotation. So each stream is credited with an equal share of what the socket has drained. For a peer any
 // progress is enough, so the amount isn't divided.
 std::int64_t ServedStream::reply_progress(std::int64_t sent) {
-  const std::int64_t before = std::exchange(in_transit_, bytes_in_transit(link_.stream_));
-  if (link_.session_.send_window(id_) > 0 && before > in_transit_) {
-    const auto is_rival = [this](const auto& item) {
+  const std::int64_t before = std::exchange(last_in_transit_, bytes_in_transit(server_.stream_));
+  if (server_.session_.send_window(id_) > 0 && before > last_in_transit_) {
+    const auto competes_for_socket = [this](const auto& item) {
       return item.first != id_ && item.second->reply_backlog() > 0;
     };
-    const auto rivals = link_.sender_ == Sender::client ? std::ranges::count_if(link_.streams_, is_rival) : 0;
-    drained_ += (before - in_transit_) / (1 + rivals);
+    const auto competitors =
+        server_.sender_ == Sender::client ? std::ranges::count_if(server_.streams_, competes_for_socket) : 0;
+    drained_share_ += (before - last_in_transit_) / (1 + competitors);
   }
-  return Downstream::reply_progress(sent) + drained_;
+  return Downstream::reply_progress(sent) + drained_share_;
 }
 
 // Returns how many response bytes this stream accepts now. Queuing a spliced body costs three copies, so at
 // most one short piece is queued. The rest stays in the source socket until that piece has been sent.
 std::size_t ServedStream::reply_room() const {
-  if (!spliced_ || gone_) return Downstream::reply_room();
+  if (!spliced_ || is_closed_) return Downstream::reply_room();
   if (reply_backlog() > 0) return 0;
-  const std::size_t at_once = link_.stream_.backlog() > 0 ? 0 : link_.session_.send_window(id_);
+  const std::size_t at_once = server_.stream_.backlog() > 0 ? 0 : server_.session_.send_window(id_);
   return std::clamp(at_once, limits::long_piece_bytes, limits::stream_window_bytes);
 }
 
@@ -198,9 +203,9 @@ Http2Server::Http2Server(Context& context, net::Stream&& stream, Client client, 
       on_closed_(std::move(on_closed)),
       session_(http2::Role::server, client_settings, *this),
       stream_(std::move(stream), *this, limits::link_buffer_bytes),
-      timer_(context.timers, [this] { on_idle_timer(); }) {
+      idle_timer_(context.timers, [this] { on_idle_timer(); }) {
   context_.metrics.connections_open.add(1);
-  timer_.after(context.client_limits.idle_time);
+  idle_timer_.after(context.client_limits.idle_time);
   stream_.disable_uring_reads();
   stream_.read();
 }
@@ -214,16 +219,16 @@ ServedStream* Http2Server::find(http2::StreamId id) {
   return found == streams_.end() ? nullptr : found->second.get();
 }
 
-ServedStream& Http2Server::open(http2::StreamId id) {
-  auto& place = streams_[id];
+ServedStream& Http2Server::open_stream(http2::StreamId id) {
+  auto& stream_entry = streams_[id];
   if (stream_pool_.empty()) {
-    place = std::make_unique<ServedStream>(*this);
+    stream_entry = std::make_unique<ServedStream>(*this);
   } else {
-    place = std::move(stream_pool_.back());
+    stream_entry = std::move(stream_pool_.back());
     stream_pool_.pop_back();
   }
-  place->begin(id);
-  return *place;
+  stream_entry->begin(id);
+  return *stream_entry;
 }
 
 void Http2Server::drain() {
@@ -241,22 +246,24 @@ void Http2Server::identify_sender() {
   const api::MemberView* const found = api::only_member_on(*context_.view, remote_host_);
   if (found == nullptr) return;
   member_address_ = found->address;
-  member_ = found->name;
+  member_name_ = found->name;
 }
 
 void Http2Server::on_view() {
   const api::View& view = *context_.view;
-  if (member_.empty()) identify_sender();
-  if (context_.is_stale(origin_, member_address_, member_)) return watch_.set_liveness(Liveness::dead);
-  watch_.set_liveness(member_.empty() ? Liveness::alive : liveness_of(api::member_at(view, member_address_)));
+  if (member_name_.empty()) identify_sender();
+  if (context_.is_stale(self_address_at_accept_, member_address_, member_name_))
+    return peer_watch_.set_liveness(Liveness::dead);
+  peer_watch_.set_liveness(member_name_.empty() ? Liveness::alive
+                                                : liveness_of(api::member_at(view, member_address_)));
 }
 
 // If the peer isn't considered alive, the input may come from a new member at the same address, so identify
 // the sender again. Input does not revive a connection to this node's former address, because that address
 // may stop working at any time.
-void Http2Server::on_heard() {
-  watch_.heard();
-  if (watch_.liveness() == Liveness::alive) return;
+void Http2Server::on_input() {
+  peer_watch_.heard();
+  if (peer_watch_.liveness() == Liveness::alive) return;
   identify_sender();
   on_view();
 }
@@ -274,14 +281,16 @@ void Http2Server::give_up() {
 // Frees the pooled streams once the connection is idle, so that a burst of requests doesn't tie up memory for
 // as long as the connection stays open.
 void Http2Server::trim_pool_when_idle() {
-  if (Clock::now() - used_at_ < limits::stall_time) return pool_timer_.at(used_at_ + limits::stall_time);
+  if (Clock::now() - last_active_at_ < limits::stall_time)
+    return pool_timer_.at(last_active_at_ + limits::stall_time);
   stream_pool_.resize(std::min<std::size_t>(stream_pool_.size(), 1));
 }
 
 void Http2Server::flush() {
-  const std::size_t most = sender_ == Sender::peer ? limits::link_streams_kept : limits::client_streams_kept;
+  const std::size_t pool_max =
+      sender_ == Sender::peer ? limits::link_streams_kept : limits::client_streams_kept;
   for (auto& stream : closed_streams_)
-    if (stream_pool_.size() < most && !stream->is_large()) stream_pool_.push_back(std::move(stream));
+    if (stream_pool_.size() < pool_max && !stream->is_large()) stream_pool_.push_back(std::move(stream));
   closed_streams_.clear();
   if (!closed_ && sender_ == Sender::client && stream_pool_.size() > 1 && !pool_timer_.pending())
     trim_pool_when_idle();
@@ -289,7 +298,7 @@ void Http2Server::flush() {
   while (!closed_ && session_.wants_write() && stream_.backlog() == 0) {
     session_.take_output(stream_.out(), limits::link_buffer_bytes);
     if (stream_.out().empty()) break;
-    written_ += std::ssize(stream_.out());
+    bytes_written_ += std::ssize(stream_.out());
     stream_.flush();
   }
   if (!closed_ && session_.finished() && stream_.backlog() == 0) close();
@@ -300,14 +309,14 @@ void Http2Server::on_bytes() {
   had_traffic_ = true;
   const auto bytes = stream_.buffered();
   if (sender_ == Sender::client) context_.metrics.bytes_in.add(bytes.size());
-  const bool good = session_.receive(
+  const bool is_valid = session_.receive(
       bytes, std::chrono::duration_cast<std::chrono::seconds>(Clock::now().time_since_epoch()));
   stream_.consume(bytes.size());
-  if (!good) {
+  if (!is_valid) {
     flush();
     return close();
   }
-  if (!closed_) on_heard();  // after receive(), which opens the streams that PeerWatch looks for
+  if (!closed_) on_input();  // after receive(), which opens the streams that PeerWatch looks for
   wants_flush();
 }
 
@@ -326,15 +335,16 @@ void Http2Server::on_broken(boost::system::error_code) {
 void Http2Server::on_idle_timer() {
   const bool busy =
       std::any_of(streams_.begin(), streams_.end(), [](const auto& item) { return item.second->active(); });
-  const bool moved = std::exchange(had_traffic_, false);
-  if (!busy && !moved && !streams_.empty()) return close();
-  if (!busy && !moved) drain();
-  timer_.after(context_.client_limits.idle_time);
+  const bool had_traffic = std::exchange(had_traffic_, false);
+  if (!busy && !had_traffic && !streams_.empty()) return close();
+  if (!busy && !had_traffic) drain();
+  idle_timer_.after(context_.client_limits.idle_time);
 }
 
 // Returns when the connection became idle or stalled. A PING does not count as activity.
 Instant Http2Server::evictable_since() const {
-  Instant since = streams_.empty() && stream_.backlog() == 0 ? used_at_ : used_at_ + limits::stall_time;
+  Instant since =
+      streams_.empty() && stream_.backlog() == 0 ? last_active_at_ : last_active_at_ + limits::stall_time;
   for (const auto& [id, stream] : streams_)
     if (stream->active()) since = std::max(since, stream->stalled_since());
   return since;
@@ -349,40 +359,40 @@ void Http2Server::close_for_eviction() {
 void Http2Server::response_ended(http2::StreamId id) {
   if (sender_ == Sender::peer) return;
   // A client that isn't reading must not be able to look active just by sending more requests.
-  if (unread_ == 0) used_at_ = Clock::now();
+  if (unread_bytes_ == 0) last_active_at_ = Clock::now();
   if (!unread_timer_.pending() && session_.queued(id) > 0) unread_timer_.after(limits::upload_check_pause);
 }
 
 // A complete response no longer counts as an in-flight request, but each stream may still buffer up to one
 // flow-control window of it. Once the worker's limit on unread bytes is exceeded, this closes any connection
 // that buffers more than an HTTP/1 connection could.
-void Http2Server::count_unread() {
+void Http2Server::check_unread_responses() {
   std::size_t unread = 0;
   for (const auto& [id, stream] : streams_)
     if (!stream->active()) unread += session_.queued(id);
-  context_.unread_bytes += unread - std::exchange(unread_, unread);
+  context_.unread_bytes += unread - std::exchange(unread_bytes_, unread);
   if (context_.unread_bytes > limits::unread_responses_bytes && unread > limits::stream_window_bytes) {
     context_.metrics.clients_refused.add();
     return give_up();
   }
   if (unread == 0 && stream_.backlog() == 0) return;
-  // Large pieces bypass flush() and aren't included in written_, so this value can also decrease.
-  const std::int64_t read = written_ - bytes_in_transit(stream_);
-  if (std::cmp_greater_equal(std::abs(read - read_), limits::stall_bytes)) {
-    read_ = read;
-    used_at_ = Clock::now();
+  // Large pieces bypass flush() and aren't included in bytes_written_, so this value can also decrease.
+  const std::int64_t read = bytes_written_ - bytes_in_transit(stream_);
+  if (std::cmp_greater_equal(std::abs(read - bytes_read_by_client_), limits::stall_bytes)) {
+    bytes_read_by_client_ = read;
+    last_active_at_ = Clock::now();
   }
   unread_timer_.after(limits::upload_check_pause);
 }
 
 void Http2Server::close() {
   if (std::exchange(closed_, true)) return;
-  timer_.cancel();
+  idle_timer_.cancel();
   unread_timer_.cancel();
   pool_timer_.cancel();
-  context_.unread_bytes -= std::exchange(unread_, 0);
-  watch_.end();
-  for (auto& [id, stream] : streams_) stream->gone();
+  context_.unread_bytes -= std::exchange(unread_bytes_, 0);
+  peer_watch_.end();
+  for (auto& [id, stream] : streams_) stream->on_stream_closed();
   on_closed_(*this);
 }
 
@@ -401,7 +411,7 @@ void Http2Server::count_bytes_out(std::size_t bytes) {
 // --- events of the session
 
 void Http2Server::on_request(http2::StreamId id, const http::RequestHead& head, bool end) {
-  ServedStream& stream = open(id);
+  ServedStream& stream = open_stream(id);
   switch (sender_) {
     case Sender::peer: return stream.begin_for_peer(head, end);
     case Sender::client: return stream.begin_for_client(head, client_, end);
@@ -413,14 +423,14 @@ void Http2Server::on_response(http2::StreamId, const http::ResponseHead&, bool) 
 
 void Http2Server::on_data(http2::StreamId id, std::string_view data) {
   if (ServedStream* stream = find(id)) {
-    stream->take_body(data);
+    stream->receive_body(data);
   } else {
     session_.consume(id, data.size());
   }
 }
 
 void Http2Server::on_end(http2::StreamId id, const http::Trailers& trailers) {
-  if (ServedStream* stream = find(id)) stream->take_end(trailers);
+  if (ServedStream* stream = find(id)) stream->receive_body_end(trailers);
 }
 
 void Http2Server::on_close(http2::StreamId id, http2::Code, bool) {
@@ -428,12 +438,12 @@ void Http2Server::on_close(http2::StreamId id, http2::Code, bool) {
   if (found == streams_.end()) return;
   closed_streams_.push_back(std::move(found->second));
   streams_.erase(found);
-  closed_streams_.back()->gone();
+  closed_streams_.back()->on_stream_closed();
   wants_flush();
 }
 
 void Http2Server::on_writable(http2::StreamId id) {
-  if (ServedStream* stream = find(id)) stream->writable();
+  if (ServedStream* stream = find(id)) stream->on_stream_writable();
 }
 
 // A peer reports that its client has half-closed. That peer decides how long to wait for the response.

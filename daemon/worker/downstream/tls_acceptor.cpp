@@ -17,7 +17,7 @@ class TlsAcceptor::Handshake final : public net::StreamEvents, public net::Delet
   Handshake(TlsAcceptor& peer_acceptor, std::uint64_t number, net::Socket socket,
             std::string_view first_bytes, std::string remote)
       : number_(number),
-        remote_(std::move(remote)),
+        remote_address_(std::move(remote)),
         acceptor_(peer_acceptor),
         stream_(std::move(socket), *this, handshake_buffer_max,
                 peer_acceptor.context_.security.tls->accept()),
@@ -28,7 +28,7 @@ class TlsAcceptor::Handshake final : public net::StreamEvents, public net::Delet
     stream_.read();
   }
 
-  void on_secured() override { acceptor_.finish(*this); }
+  void on_secured() override { acceptor_.hand_on_connection(*this); }
   void on_broken(boost::system::error_code error) override { acceptor_.refuse(*this, error); }
   // Unused: the stream is handed on after the handshake, and an EOF during the handshake calls on_broken().
   void on_bytes() override {}
@@ -36,19 +36,20 @@ class TlsAcceptor::Handshake final : public net::StreamEvents, public net::Delet
   void on_drained() override {}
 
   [[nodiscard]] std::uint64_t number() const { return number_; }
-  [[nodiscard]] const std::string& remote() const { return remote_; }
+  [[nodiscard]] const std::string& remote() const { return remote_address_; }
   [[nodiscard]] net::Stream& stream() { return stream_; }
-  void stop() { timer_.cancel(); }
+  void cancel_timeout() { timer_.cancel(); }
 
  private:
   std::uint64_t number_;
-  std::string remote_;
+  std::string remote_address_;
   TlsAcceptor& acceptor_;
   net::Stream stream_;
   net::Timer timer_;
 };
 
-TlsAcceptor::TlsAcceptor(Context& context, Exits exits) : context_(context), exits_(std::move(exits)) {}
+TlsAcceptor::TlsAcceptor(Context& context, ProtocolHandlers handlers)
+    : context_(context), handlers_(std::move(handlers)) {}
 
 TlsAcceptor::~TlsAcceptor() = default;
 
@@ -65,17 +66,19 @@ void TlsAcceptor::enter(net::Socket socket, std::string_view first_bytes, std::s
 
 // Removes the handshake. Its destruction is deferred, because the caller may be one of its callbacks.
 void TlsAcceptor::remove_handshake(Handshake& handshake) {
-  handshake.stop();
+  handshake.cancel_timeout();
   auto node = handshakes_.extract(handshake.number());
   if (!node.empty()) context_.batch.delete_later(std::move(node.mapped()), nullptr);
 }
 
-void TlsAcceptor::finish(Handshake& handshake) {
+void TlsAcceptor::hand_on_connection(Handshake& handshake) {
   context_.metrics.tls_accepted.add();
   switch (handshake.stream().tls()->protocol()) {
-    case security::Protocol::http2: exits_.http2(std::move(handshake.stream())); break;
-    case security::Protocol::calls: exits_.calls(std::move(handshake.stream())); break;
-    case security::Protocol::gossip: exits_.gossip(handshake.stream().release(), handshake.remote()); break;
+    case security::Protocol::http2: handlers_.http2(std::move(handshake.stream())); break;
+    case security::Protocol::calls: handlers_.calls(std::move(handshake.stream())); break;
+    case security::Protocol::gossip:
+      handlers_.gossip(handshake.stream().release(), handshake.remote());
+      break;
   }
   remove_handshake(handshake);
 }
@@ -84,7 +87,7 @@ void TlsAcceptor::refuse(Handshake& handshake, boost::system::error_code error) 
   if (error == security::TlsErrc::oneself)
     return remove_handshake(handshake);  // this node dialled itself as a seed
   context_.metrics.tls_refused.add();
-  if (refused_.due(Clock::now())) {
+  if (refusal_log_throttle_.due(Clock::now())) {
     const auto* tls = handshake.stream().tls();
     obs::log(obs::Level::warn, "peer_refused",
              {{"peer", handshake.remote()}, {"cause", tls->error() == error ? tls->why() : error.message()}});

@@ -22,12 +22,12 @@ namespace ringside::worker {
 class TlsAcceptor {
  public:
   // The callbacks that take over a connection after its handshake, one for each protocol.
-  struct Exits {
+  struct ProtocolHandlers {
     std::function<void(net::Stream&&)> http2;
-    std::function<void(net::Stream&&)> calls;
+    std::function<void(net::Stream&&)> calls;  // TChannel calls
     std::function<void(net::Stream::Released, std::string remote)> gossip;
   };
-  TlsAcceptor(Context&, Exits);
+  TlsAcceptor(Context&, ProtocolHandlers);
   ~TlsAcceptor();
 
   // Starts a handshake; `first_bytes` were already read from the socket. Closes the socket if TLS is off.
@@ -36,14 +36,14 @@ class TlsAcceptor {
  private:
   class Handshake;
   void remove_handshake(Handshake&);
-  void finish(Handshake&);
+  void hand_on_connection(Handshake&);
   void refuse(Handshake&, boost::system::error_code);
 
   Context& context_;
-  Exits exits_;
+  ProtocolHandlers handlers_;
   std::map<std::uint64_t, std::unique_ptr<Handshake>> handshakes_;  // in order of arrival
   std::uint64_t next_number_ = 0;
-  obs::LogThrottle refused_;
+  obs::LogThrottle refusal_log_throttle_;
 };
 
 }  // namespace ringside::worker

@@ -2,7 +2,7 @@
 // Detaching or destroying either end clears the pointers in both, so neither can dangle.
 //
 // An attempt is one try at having an app or another member serve the request. A detour goes through a third
-// member when the target can't be reached directly.
+// member when the target can't be reached directly. A stage is request middleware.
 #pragma once
 
 #include <cassert>
@@ -40,7 +40,7 @@ class Upstream {
   friend class Attempt;
   virtual void send_body(std::string_view) = 0;
   virtual void send_end(const http::Trailers&) = 0;
-  [[nodiscard]] virtual std::size_t body_backlog() const = 0;
+  [[nodiscard]] virtual std::size_t body_backlog() const = 0;  // bytes of the body not sent yet
   [[nodiscard]] virtual bool sent() const = 0;  // some of the request may have left this process
   virtual void more_reply() = 0;                // the client can take more of the response (reply_room())
   virtual void cancel() = 0;      // the request has ended the attempt; exchange() is already null
@@ -50,7 +50,7 @@ class Upstream {
   [[nodiscard]] virtual bool break_off_body() { return false; }
   virtual void client_reads() {}  // the client is slow but still reading; a link to a peer passes this on
   // The remote member has reported that the request is queued behind others for its key.
-  virtual void is_queued() {}
+  virtual void mark_queued() {}
 
   Attempt* attempt_ = nullptr;
 };
@@ -64,6 +64,7 @@ class Attempt {
   Attempt& operator=(const Attempt&) = delete;
 
   [[nodiscard]] bool active() const { return upstream_ != nullptr; }
+  // Whether some of the request may have left this process.
   [[nodiscard]] bool sent() const { return active() && upstream_->sent(); }
   [[nodiscard]] std::size_t body_backlog() const { return active() ? upstream_->body_backlog() : 0; }
 
@@ -73,18 +74,22 @@ class Attempt {
   void send_end(const http::Trailers& trailers) {
     if (active()) upstream_->send_end(trailers);
   }
+  // Tells the Upstream that the client can take more of the response.
   void more_reply() {
     if (active()) upstream_->more_reply();
   }
+  // Tells the Upstream that the client has half-closed its connection.
   void client_ended() {
     if (active()) upstream_->client_ended();
   }
+  // Tells the app that the rest of the body will not come. Returns false if that cannot be signalled.
   [[nodiscard]] bool break_off_body() { return active() && upstream_->break_off_body(); }
+  // Tells the Upstream that the client is slow but still reading.
   void client_reads() {
     if (active()) upstream_->client_reads();
   }
-  void is_queued() {
-    if (active()) upstream_->is_queued();
+  void mark_queued() {
+    if (active()) upstream_->mark_queued();
   }
   void cancel() {
     if (!active()) return;

@@ -16,6 +16,7 @@ std::size_t percent_of_descriptors(std::size_t percent) {
   return std::min<rlim_t>(files.rlim_cur, std::numeric_limits<int>::max()) * percent / 100;
 }
 
+// Whether the listener accepts clients that have no credentials.
 bool is_public(Listener listener) {
   return listener == Listener::ingress || listener == Listener::telemetry;
 }
@@ -41,16 +42,16 @@ std::int64_t bytes_in_transit(const net::Stream& stream) {
 
 std::size_t ConnectionLimiter::limit(Listener listener) const {
   if (!is_public(listener)) return context_.client_limits.connections;
-  const std::size_t of_all =
+  const std::size_t process_limit =
       percent_of_descriptors(listener == Listener::ingress ? limits::descriptors_percent_ingress
                                                            : limits::descriptors_percent_telemetry);
   // Sockets that ringside holds have their own limits and need no connection to the app, so they count for
   // less here. That lets them reach descriptors_percent_long_lived even if they are spread unevenly over the
   // workers.
-  const auto held =
+  const auto held_sockets =
       listener == Listener::ingress ? static_cast<std::size_t>(context_.metrics.sockets_open.value()) : 0;
-  return std::min(context_.client_limits.connections + held,
-                  of_all / context_.all_metrics.workers.size() + 1 + held * 2 / 5);
+  return std::min(context_.client_limits.connections + held_sockets,
+                  process_limit / context_.all_metrics.workers.size() + 1 + held_sockets * 2 / 5);
 }
 
 // Idle connections must not use up the descriptors that new streams need. So when descriptors run low, each
@@ -73,8 +74,8 @@ bool ConnectionLimiter::evict_one(List& open, Instant since) {
   for (auto left = std::min(open.size(), limits::connections_compared); left > 0; --left) {
     ClientConnection& each = open.front();
     open.splice(open.end(), open, open.begin());
-    if (const Instant spare = each.evictable_since(); spare <= since) {
-      since = spare;
+    if (const Instant evictable_at = each.evictable_since(); evictable_at <= since) {
+      since = evictable_at;
       oldest = &each;
     }
   }

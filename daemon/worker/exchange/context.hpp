@@ -1,7 +1,9 @@
 // State shared by the components of one worker. Only that worker's thread may access it.
 //
 // A view is a snapshot of the cluster's members and hash ring. A link is an HTTP/2 connection between two
-// members.
+// members. A stage is request middleware. Effects are the side effects that the app lists in its
+// Ringside-Effects response header. The adapter serves the API of another runtime, so that apps written for
+// it can use keys.
 #pragma once
 
 #include <array>
@@ -114,7 +116,7 @@ enum class Cut : std::uint8_t {
 };
 
 // The components that a worker's requests use. Worker owns them or shares them with the other workers.
-struct Parts {
+struct Components {
   Control* control = nullptr;             // the control thread
   Dispatcher* dispatcher = nullptr;       // connections to this node's app and to other members
   AppQueue* app_queue = nullptr;          // limits concurrent requests to this node's app
@@ -125,8 +127,8 @@ struct Parts {
   DetachedRequests* detached = nullptr;   // requests that continue after their client has left
   const Declarations* declarations = nullptr;  // the endpoints, effects and headers of all features
   const ByType<FeatureWorker>* features = nullptr;
-  UpstreamHeads* upstream_heads = nullptr;
-  Load* load = nullptr;  // request counts and times, by owner and by key
+  UpstreamHeads* upstream_heads = nullptr;  // a pool of outgoing request heads
+  Load* load = nullptr;                     // request counts and times, by owner and by key
   keys::KeyService* key_service = nullptr;
   keys::AccessGuards* access_guards = nullptr;
   keys::StoreThreads* store = nullptr;  // null without state.store
@@ -145,10 +147,10 @@ struct Credentials {
 
 // Rate limits for log lines that untrusted parties can trigger.
 struct LogThrottles {
-  obs::LogThrottle bad_proxy_headers, bad_handshakes, turned_away, large_heads, unlearned_keys,
-      unannounced_keys;
+  obs::LogThrottle bad_proxy_header_log, bad_handshake_log, refused_client_log, large_head_log,
+      unlearned_key_log, unannounced_key_log;
   // For warnings about response headers. Indexed by a hash of the header's name and the cause.
-  std::array<obs::LogThrottle, 256> response_fields;
+  std::array<obs::LogThrottle, 256> response_field_logs;
 };
 
 // Memory that is reused for each request.
@@ -160,8 +162,8 @@ struct Scratch {
 };
 
 // Ring state that this worker keeps in addition to its view, and the requests that depend on ring changes.
-struct Waiting {
-  explicit Waiting(obs::WorkerMetrics& metrics) : ring_waiters(waiting_limit, metrics) {}
+struct RingState {
+  explicit RingState(obs::WorkerMetrics& metrics) : ring_waiters(waiting_limit, metrics) {}
 
   WaitingLimit waiting_limit;  // limits the requests that wait for an owner or for the app
   RingWaiters ring_waiters;
@@ -175,10 +177,10 @@ struct Waiting {
 struct SearchHook
     : boost::intrusive::list_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>> {};
 
-struct Context : Parts, Credentials, LogThrottles, Scratch, Waiting {
+struct Context : Components, Credentials, LogThrottles, Scratch, RingState {
   Context(boost::asio::io_context& io_context, const config::Config& configuration, const obs::Metrics& all,
           obs::WorkerMetrics& own, std::uint64_t seed)
-      : Waiting(own),
+      : RingState(own),
         io(io_context),
         config(configuration),
         all_metrics(all),
@@ -200,37 +202,39 @@ struct Context : Parts, Credentials, LogThrottles, Scratch, Waiting {
   // stale if this node's address has changed, or if `target` now belongs to a different member. `name` is
   // empty if the member's name was unknown.
   [[nodiscard]] bool is_stale(std::string_view origin, std::string_view target, std::string_view name) const {
-    const std::string there = name.empty() ? std::string() : name_of(target);
-    return origin != self_address || (!there.empty() && there != name);
+    const std::string current_name = name.empty() ? std::string() : name_of(target);
+    return origin != self_address || (!current_name.empty() && current_name != name);
   }
 
   // Compiles the view's routes and makes them the current table.
-  void take_routes() { routes.push_back(*routes::Table::compile(*view->routes)); }
+  void compile_routes() { routes.push_back(*routes::Table::compile(*view->routes)); }
 
   // Updates self_address after a view change. In-flight requests keep the address with which they began.
-  void take_self_address() {
+  void update_self_address() {
     if (view->address == self_address) return;
     self_address = *own_addresses.insert(view->address).first;
   }
 
   // Returns the hashes that two peers compare to check that they are in the same cluster. `server` is the
   // name of the peer that accepts the connection.
-  [[nodiscard]] http2::ClusterIdentity cluster_mark(const std::string& server) const {
+  [[nodiscard]] http2::ClusterIdentity cluster_identity(const std::string& server) const {
     const auto hash = [](const std::string& text) { return text.empty() ? 0 : ring::fingerprint32(text); };
     return {hash(view->cluster + " " + std::string(member_protocol)), hash(view->cluster_app), hash(server)};
   }
+  // Returns the settings for a link that the member named `server` accepts.
   [[nodiscard]] http2::Settings peer_settings(const std::string& server) const {
     http2::Settings settings = link_settings;
     // A remote worker sends all its requests over one link, so the link must allow the sum of the limits.
     settings.streams_max =
         static_cast<std::uint32_t>(2 * config.forward.long_lived + config.forward.in_flight);
-    settings.mark = cluster_mark(server);
+    settings.mark = cluster_identity(server);
     return settings;
   }
+  // Whether the peer's identity contradicts ours. A hash of 0 means unknown, and matches anything.
   [[nodiscard]] bool is_of_other_cluster(const http2::ClusterIdentity& peer,
                                          const std::string& server) const {
     const auto differ = [](std::uint32_t a, std::uint32_t b) { return a != 0 && b != 0 && a != b; };
-    const auto ours = cluster_mark(server);
+    const auto ours = cluster_identity(server);
     return differ(ours.cluster, peer.cluster) || differ(ours.app, peer.app) ||
            differ(ours.member, peer.member);
   }
@@ -247,10 +251,10 @@ struct Context : Parts, Credentials, LogThrottles, Scratch, Waiting {
 
   boost::asio::io_context& io;
   const config::Config& config;
-  const obs::Metrics& all_metrics;
+  const obs::Metrics& all_metrics;  // of the whole node; `metrics` are this worker's
   obs::WorkerMetrics& metrics;
   net::Timers timers;
-  net::WriteBatch batch;
+  net::WriteBatch batch;  // defers writes and deletions to the end of the event loop's iteration
   AccessLog access_log;
   Rng rng;                     // generates request ids
   ClientLimits client_limits;  // set before the first connection

@@ -18,9 +18,9 @@ namespace ringside::worker {
 // Returns the free space of a stream buffer that holds `backlog` bytes. Less than 16 KiB is reported as 0, so
 // that a body is not split into many small frames or chunks.
 inline std::size_t free_buffer_space(std::size_t backlog) {
-  constexpr std::size_t least = 16 * 1024;
+  constexpr std::size_t min_reported = 16 * 1024;
   const std::size_t room = limits::stream_window_bytes - std::min(limits::stream_window_bytes, backlog);
-  return room < least ? 0 : room;
+  return room < min_reported ? 0 : room;
 }
 
 // Empties the pipe and returns what it held.

@@ -23,14 +23,14 @@ void ExchangeHandle::send_body(std::string_view& rest) {
 }
 
 void DetachedRequests::ended(HttpExchange& exchange) {
-  auto found = all_.take(exchange);
+  auto found = exchanges_.take(exchange);
   if (!found) return;
   context_.batch.delete_later(std::move(found), nullptr);
   if (idle()) on_idle_();
 }
 
 void DetachedRequests::cut(Cut what) {
-  for (HttpExchange* exchange : all_.snapshot()) exchange->cut(what);
+  for (HttpExchange* exchange : exchanges_.snapshot()) exchange->cut(what);
 }
 
 }  // namespace ringside::worker

@@ -23,6 +23,7 @@ class ExchangeHandle {
   // Frees the idle exchange while the connection is used for something long-lived, such as a socket. Call
   // restore() before using the handle again.
   void shed() { context_.batch.delete_later(std::move(exchange_), nullptr); }
+  // Creates a new exchange if shed() has freed the last one.
   void restore() {
     if (!exchange_) exchange_ = std::make_unique<HttpExchange>(context_, *this);
   }
@@ -47,18 +48,19 @@ class DetachedRequests final : public Downstream {
   // `on_idle` is called when the last request has ended.
   DetachedRequests(Context& context, std::function<void()> on_idle)
       : context_(context), on_idle_(std::move(on_idle)) {}
-  ~DetachedRequests() { std::exchange(all_, {}); }  // clear all_ first: exchanges call ended()
+  ~DetachedRequests() { std::exchange(exchanges_, {}); }  // clear exchanges_ first: exchanges call ended()
 
-  void take(std::unique_ptr<HttpExchange> exchange) { all_.add(std::move(exchange)); }
+  // Takes ownership of an exchange whose client has gone.
+  void take(std::unique_ptr<HttpExchange> exchange) { exchanges_.add(std::move(exchange)); }
   void ended(HttpExchange&);  // destroys the exchange at the end of the event loop's iteration
   // Aborts the requests that the Cut selects: all of them, those at the app, or those stuck on a hung app.
   void cut(Cut);
-  [[nodiscard]] bool idle() const { return all_.empty(); }
+  [[nodiscard]] bool idle() const { return exchanges_.empty(); }
 
  private:
   Context& context_;
   std::function<void()> on_idle_;
-  net::Owned<HttpExchange> all_;
+  net::Owned<HttpExchange> exchanges_;
 };
 
 }  // namespace ringside::worker

@@ -49,14 +49,15 @@ struct NodeSetup;
 struct Response;
 enum class Cut : std::uint8_t;
 
+// One kind of effect: its syntax, and the function that applies it.
 struct EffectType : api::EffectSyntax {
   // Adds the effect to the open turn, and calls TurnEffects::finish() now or later.
   void (*apply)(TurnEffects&, api::Effect&);
 };
 
 struct Feature {
-  const store::PartTables& tables;
-  std::unique_ptr<FeatureNode> (*start)(NodeSetup&);
+  const store::PartTables& tables;                    // the feature's tables in the store
+  std::unique_ptr<FeatureNode> (*start)(NodeSetup&);  // creates the feature's state in this member
   std::span<const Endpoint> endpoints{};
   std::span<const EffectType> effects{};
   std::span<const ResponseField> response_fields{};
@@ -74,32 +75,34 @@ class ByType {
   ByType(const ByType&) = delete;
   ByType& operator=(const ByType&) = delete;
   ~ByType() {
-    while (!all_.empty()) all_.pop_back();
+    while (!objects_.empty()) objects_.pop_back();
   }
 
-  void add(std::unique_ptr<Base> object) { all_.push_back(std::move(object)); }
+  void add(std::unique_ptr<Base> object) { objects_.push_back(std::move(object)); }
   // There must be an object of this type.
   template <class T>
   [[nodiscard]] T& get() const {
-    auto each = all_.begin();
-    while (each != all_.end() && (*each)->type != type_tag<T>) ++each;
-    RINGSIDE_ASSERT(each != all_.end());
+    auto each = objects_.begin();
+    while (each != objects_.end() && (*each)->type != type_tag<T>) ++each;
+    RINGSIDE_ASSERT(each != objects_.end());
     return static_cast<T&>(**each);
   }
-  [[nodiscard]] auto begin() const { return all_.begin(); }
-  [[nodiscard]] auto end() const { return all_.end(); }
+  [[nodiscard]] auto begin() const { return objects_.begin(); }
+  [[nodiscard]] auto end() const { return objects_.end(); }
 
  private:
-  std::vector<std::unique_ptr<Base>> all_;
+  std::vector<std::unique_ptr<Base>> objects_;
 };
 
+// What a feature gets for creating its FeatureNode.
 struct NodeSetup {
   const config::Config& config;
   obs::Metrics& metrics;
   keys::KeyService& key_service;
-  const ByType<FeatureNode>& earlier;  // the features that are listed before this one
+  const ByType<FeatureNode>& earlier_features;  // the features that are listed before this one
 };
 
+// What a feature gets for creating its FeatureWorker.
 struct WorkerSetup {
   Context& context;
   std::size_t index;

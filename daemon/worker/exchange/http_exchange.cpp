@@ -1,5 +1,7 @@
 // Drives one HTTP request through its stages (middleware) and its attempts at the app or at other members.
 // The Downstream is the request's sender, and forward::Request decides when to send, retry or fail.
+//
+// An own request is one that this node generates itself, such as an alarm.
 #include "daemon/worker/exchange/http_exchange.hpp"
 
 #include "daemon/base/retry_after.hpp"
@@ -63,7 +65,7 @@ void HttpExchange::start_from_ringpop(const http::RequestHead& head, std::string
 
 void HttpExchange::start_from_node(const OwnRequest& request) {
   request_.from_node(context_, request);
-  start(request.body.empty(), {.own = &request});
+  start(request.body.empty(), {.internal_request = &request});
 }
 
 Pipeline& HttpExchange::stages() {
@@ -204,7 +206,7 @@ void HttpExchange::compose(UpstreamHead::Towards towards) {
   if (towards == UpstreamHead::Towards::ringside) stages_->on_forward(*upstream_head_);
   if (towards != UpstreamHead::Towards::app) return;
   stages_->on_send(*upstream_head_);
-  upstream_head_->fit();
+  upstream_head_->trim_to_fit();
 }
 
 void HttpExchange::send_buffered_body() {
@@ -234,7 +236,7 @@ void HttpExchange::refused_by_app(std::string_view why) {
   act(forwarding_.app_refused(facts()));
 }
 
-void HttpExchange::kept_connection_lost(std::string_view why) {
+void HttpExchange::reused_connection_lost(std::string_view why) {
   assert(may_run_twice() && body_.replayable());
   last_failure_ = why;
   act(forwarding_.stale_connection());
@@ -262,14 +264,14 @@ void HttpExchange::interim(http::ResponseHead& head) {
 
 void HttpExchange::reply(http::ResponseHead& head, bool end) {
   Response response{head, end};
-  if (stages_->on_response(response) == Next::go) pass_on(response);
+  if (stages_->on_response(response) == Next::go) send_response_head(response);
 }
 
 void HttpExchange::resume(const Stage& stage, Response& response) {
-  if (stages_->resume(stage, response) == Next::go) pass_on(response);
+  if (stages_->resume(stage, response) == Next::go) send_response_head(response);
 }
 
-void HttpExchange::pass_on(const Response& response) {
+void HttpExchange::send_response_head(const Response& response) {
   const Instant now = Clock::now();
   if (!request_.calls(&Endpoint::is_poll)) context_.metrics.request_seconds.observe(now - started_);
   context_.dispatcher->answered(*this);
@@ -291,13 +293,13 @@ bool HttpExchange::try_ask_to_reconnect(const Response& response) {
   Refusal refusal{response.head.status};
   const auto error = http::find(response.head.fields, "ringside-error");
   if (const api::CodeRow* const row = error ? api::find_row(*error) : nullptr) refusal.code = row->code;
-  const Reconnects client = who_reconnects(request_, refusal);
+  const Reconnects client = reconnecting_client_kind(request_, refusal);
   if (client == Reconnects::no) return false;
   if (const auto time = http::find(response.head.fields, http::Name::retry_after))
     refusal.retry_after = parse_retry_after(*time, net::wall_now());
-  api::Response instead = ask_to_reconnect(request_.http(), client, refusal, context_.rng);
+  api::Response reconnect_response = ask_to_reconnect(request_.http(), client, refusal, context_.rng);
   finish();
-  downstream_->turn_away(std::move(instead));
+  downstream_->turn_away(std::move(reconnect_response));
   return true;
 }
 
@@ -315,7 +317,7 @@ void HttpExchange::reply_body(std::string_view data) {
   if (diverted_to_ != nullptr && diverted_to_->on_response_body(data) == Next::stop) return;
   if (forwarding_.piece_passed(Clock::now(), data.size())) set_timer();
   reply_bytes_ += data.size();
-  if (forwarding_.is_endless() && !data.empty()) stages_->on_endless(nullptr);
+  if (forwarding_.is_endless() && !data.empty()) stages_->on_endless_response(nullptr);
   downstream_->send_reply_body(data);
 }
 
@@ -323,13 +325,13 @@ void HttpExchange::reply_body_of(net::Pipe& pipe) {
   if (diverted_to_ != nullptr) return reply_body(content_of(pipe));
   if (forwarding_.piece_passed(Clock::now(), pipe.size())) set_timer();
   reply_bytes_ += pipe.size();
-  if (forwarding_.is_endless()) stages_->on_endless(nullptr);
+  if (forwarding_.is_endless()) stages_->on_endless_response(nullptr);
   downstream_->send_reply_body_of(pipe);
 }
 
 void HttpExchange::reply_end(const http::Trailers& trailers) {
   if (diverted_to_ != nullptr && diverted_to_->on_response_end(trailers) == Next::stop) return;
-  if (forwarding_.is_endless()) stages_->on_endless(&trailers);
+  if (forwarding_.is_endless()) stages_->on_endless_response(&trailers);
   std::optional<http::Trailers> changed;
   if (std::ranges::any_of(trailers, http::is_ringside, &http::Field::known))
     stages_->on_trailers(changed.emplace(trailers));
@@ -402,7 +404,7 @@ bool HttpExchange::client_ended() {
   return !request_.waits_for_events(context_);
 }
 
-bool HttpExchange::outlive_client(Downstream& nobody) {
+bool HttpExchange::outlive_client(Downstream& null_downstream) {
   if (!active()) return false;
   std::optional<Instant> until;
   if (!request_.metadata.aborts) stages_->on_client_left(until);
@@ -411,7 +413,7 @@ bool HttpExchange::outlive_client(Downstream& nobody) {
     return false;
   }
   handle_ = nullptr;
-  downstream_ = &nobody;
+  downstream_ = &null_downstream;
   forwarding_.client_left(*until);
   set_timer();
   return true;
@@ -429,8 +431,8 @@ void HttpExchange::cut(Cut what) {
   // If keys have turns (one request per key at a time), a request that was already sent stays here, because
   // even an unresponsive app may still be running it. The exception is a long poll, which has no turn. It
   // moves if the app is unresponsive; otherwise it can still get its events here.
-  const bool waits_in_vain = request_.metadata.is_long_poll && context_.view->app.is_silent;
-  const bool may_leave = request_.is_read() && (waits_in_vain || !request_.has_turns(context_));
+  const bool polls_silent_app = request_.metadata.is_long_poll && context_.view->app.is_silent;
+  const bool may_leave = request_.is_read() && (polls_silent_app || !request_.has_turns(context_));
   if (const auto outcome = forwarding_.outcome_for_hung_app(facts(), may_leave, attempt_.sent()))
     failed(*outcome, "the app has stopped responding");
 }

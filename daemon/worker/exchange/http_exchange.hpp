@@ -6,6 +6,8 @@
 // Bodies are streamed, but the request body is also buffered (RequestBody) so that a retry can resend it.
 // Until the upstream accepts an attempt, the client may only fill that buffer. After that, each side may send
 // as much as fits in the other side's buffer, and a body that outgrows RequestBody is no longer retained.
+//
+// A stage is request middleware. An own request is one that this node generates itself, such as an alarm.
 #pragma once
 
 #include "daemon/worker/exchange/attempt.hpp"
@@ -31,14 +33,14 @@ class HttpExchange final : public net::Deletable {
   // Starts a request from the ringpop-node at `from`, to be served by this node's app. `key` may be empty.
   void start_from_ringpop(const http::RequestHead&, std::string key, std::string from, Instant deadline,
                           bool end);
-  void start_from_node(const OwnRequest&);
+  void start_from_node(const OwnRequest&);      // starts a request that this node has generated
   [[nodiscard]] std::size_t body_room() const;  // bytes that body() accepts now
   void body(std::string_view);                  // takes a piece of the body, at most body_room() bytes
   void body_end(const http::Trailers&);
   void reply_drained();  // the Downstream can take more of the response
   // Called by ExchangeHandle::leave(). Returns true if the request keeps running without its client, with
-  // `nobody` as its new Downstream. Returns false if the request has ended.
-  [[nodiscard]] bool outlive_client(Downstream& nobody);
+  // `null_downstream` as its new Downstream. Returns false if the request has ended.
+  [[nodiscard]] bool outlive_client(Downstream& null_downstream);
   // Call when the client has half-closed its connection. Returns false for a long poll, an event stream or a
   // route with `abort`. In those cases the client is presumed to be gone and needs no response.
   [[nodiscard]] bool client_ended();
@@ -46,6 +48,7 @@ class HttpExchange final : public net::Deletable {
   void cut(Cut);
 
   [[nodiscard]] bool active() const { return forwarding_.active(); }
+  // Whether the whole request body has arrived.
   [[nodiscard]] bool body_finished() const { return body_.ended(); }
 
   // --- from the Upstream. It detaches itself before it reports the end of the response or a failure.
@@ -72,7 +75,7 @@ class HttpExchange final : public net::Deletable {
   void refused_by_app(std::string_view why);  // the app has certainly not run the request
   // Reports that the app closed a reused connection without responding, or that the connection had stray
   // bytes from an earlier response. Call only if may_run_twice() is true.
-  void kept_connection_lost(std::string_view why);
+  void reused_connection_lost(std::string_view why);
   // The request is safe to retry, has retries left and can be resent.
   [[nodiscard]] bool may_run_twice() const;
   [[nodiscard]] bool can_resend_body() const;  // the whole body fits in the retry buffer
@@ -87,7 +90,7 @@ class HttpExchange final : public net::Deletable {
   // way buffers those bytes, so that the request can still be rerouted if its key moves.
   void ask_for_body(std::size_t bytes);
   void renew_routing();  // restarts the routing after request() has been directed to another member
-  void note_failure(std::string_view why) { last_failure_ = why; }  // quoted in the final error
+  void set_last_failure(std::string_view why) { last_failure_ = why; }  // quoted in the final error
   // Reports that the attempt hit a full queue. Calls refuse() unless the request may be retried.
   void limit_reached(api::Code, obs::Counter& limit, std::string why);
   void refuse(api::Code, obs::Counter& limit, std::string why);  // increments `limit`, then calls answer()
@@ -120,6 +123,7 @@ class HttpExchange final : public net::Deletable {
   [[nodiscard]] Pipeline& stages();  // creates the pipeline on first use
   // `body_read` is how much of the body has been read already. The retry buffer is made at least that large.
   void start(bool end, RequestSource = {}, std::size_t body_read = 0);
+  // Each overload performs one kind of forward::Action.
   void carry_out(const forward::SendToPeer& to) { context_.dispatcher->to_member(*this, to.to.address); }
   void carry_out(const forward::Deliver& end) { context_.dispatcher->after_delay(*this, end.lost); }
   void carry_out(const forward::SendToApp&);
@@ -130,7 +134,7 @@ class HttpExchange final : public net::Deletable {
   void carry_out(const forward::GiveUp& end) { answer(problem_of(end)); }
   void carry_out(const auto&) {}  // only stages handle the other actions (Stage::on_action)
   void on_timer();
-  void pass_on(const Response&);
+  void send_response_head(const Response&);
   // Returns true if the client was asked to reconnect instead of being sent this error.
   [[nodiscard]] bool try_ask_to_reconnect(const Response&);
   [[nodiscard]] api::Problem problem_of(const forward::GiveUp&) const;
@@ -148,7 +152,7 @@ class HttpExchange final : public net::Deletable {
   std::uint64_t reply_bytes_ = 0;
   bool has_sent_continue_ = false;
   net::Timer timer_;
-  Stage* diverted_to_ = nullptr;
+  Stage* diverted_to_ = nullptr;      // the stage that gets the response body first; null: none
   std::unique_ptr<Pipeline> stages_;  // null before the first request
 };
 

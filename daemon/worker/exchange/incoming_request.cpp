@@ -2,7 +2,9 @@
 //
 // A turn is the exclusive right to handle a request for a key. A delivery is a request that ringside has
 // stored and retries until it succeeds, such as a message or an alarm. The entry node is the one that
-// received the request from the client.
+// received the request from the client. A pin keeps a key on the member whose app serves it, even if the hash
+// ring names another owner. An own request is one that this node generates itself, such as an alarm. A view
+// is a snapshot of the cluster's members and hash ring.
 #include "daemon/worker/exchange/incoming_request.hpp"
 
 #include <algorithm>
@@ -39,7 +41,7 @@ void IncomingRequest::clear() {
   may_join_turn = true;
   endpoint = nullptr;
   event.reset();
-  misuse_ = {};
+  forbidden_header_error_ = {};
 }
 
 void IncomingRequest::from_client(Context& context, const http::RequestHead& from, const Route& wanted,
@@ -55,9 +57,10 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   for_other_app = !wanted.other_app.empty();
   head.assign(from);
   http::RequestHead& request = head.get();
-  const bool replaces = client.forwarded == config::ForwardedFields::replace;
+  const bool replaces_forwarded = client.forwarded == config::ForwardedFields::replace;
   // Overrides are ignored on listen.ingress, because they would let a client choose which app serves a path.
-  take_metadata(request, false, metadata, !replaces, client.listener == Listener::api ? &overrides : nullptr);
+  take_metadata(request, false, metadata, !replaces_forwarded,
+                client.listener == Listener::api ? &overrides : nullptr);
   endpoint = wanted.endpoint;
   if (!metadata.feature_fields.empty()) filter_feature_fields(context);
   if (!wanted.feature_field.name.empty())
@@ -68,7 +71,7 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
   // The actor_chain header lets a request skip the wait for an actor's turn, so only actor calls may keep it.
   if (!wanted.calls_actor) remove_fields(request, http::Name::actor_chain);
   append_forwarded(request, client, forwarded_);
-  if (replaces) metadata.client = client.address;
+  if (replaces_forwarded) metadata.client = client.address;
   metadata.secured = client.secured;
   // If spans are exported, TraceStage starts the trace instead and decides whether to sample it.
   if (context.config.observability.traceparent == config::Traceparent::make && context.spans == nullptr &&
@@ -87,8 +90,8 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
     if (route->rule.pins_keys()) apply_pin_options(wanted.kind == Route::Kind::key);
     seeks_capacity =
         wanted.kind == Route::Kind::begin || (wanted.kind == Route::Kind::key && route->rule.spill);
-    const bool less = metadata.response_timeout && metadata.timeout > response_time(context);
-    if (less) metadata.timeout = {};  // drops the caller's timeout, because the route's is shorter
+    const bool route_is_shorter = metadata.response_timeout && metadata.timeout > response_time(context);
+    if (route_is_shorter) metadata.timeout = {};  // drops the caller's timeout
   }
   if (endpoint != nullptr) mark_as_state_call(from);
   metadata.is_long_poll = is_long_poll();
@@ -97,7 +100,7 @@ void IncomingRequest::from_client(Context& context, const http::RequestHead& fro
     make_request_id(context.rng, key);  // a random key selects any member of the ring
     metadata.keyless = true;
   }
-  if (wanted.kind == Route::Kind::node) find_node(*context.view, wanted.node);
+  if (wanted.kind == Route::Kind::node) direct_to_member(*context.view, wanted.node);
   target_ = wanted.target;
   request.target = target_;
 }
@@ -140,7 +143,7 @@ void IncomingRequest::filter_feature_fields(const Context& context) {
     if (endpoint != nullptr && find_field(*endpoint, field.name) != nullptr)
       head.get().fields.push_back(field);
     else
-      misuse_ = declared->misuse;
+      forbidden_header_error_ = declared->misuse;
     return true;
   });
 }
@@ -162,7 +165,7 @@ void IncomingRequest::from_peer(const Context& context, const http::RequestHead&
   if (!metadata.feature_fields.empty()) filter_feature_fields(context);
   if (is_delivery()) metadata.repeatable = true;
   here_only = !metadata.node.empty() || (metadata.offer && !metadata.uses_pin && !metadata.to_holder);
-  if (!metadata.node.empty()) follow_detour(*context.view);
+  if (!metadata.node.empty()) relay_to_named_member(*context.view);
 }
 
 // The headers come from the ringpop-node's client, so no Ringside-* header is trusted.
@@ -188,24 +191,26 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   is_own_ = true;
   key = request.delivery.empty() ? request.key : request.receiver;
   here_only = request.here_only;
-  http::RequestHead own;
-  own.method = request.method;
-  own.target = request.target;
-  own.authority = "localhost";  // the member that serves the request replaces this using its own app.origin
-  own.framing = {http::BodyKind::length, request.body.size()};
-  own.takes_trailers = is_grpc_type(request.type);
-  if (!request.type.empty()) own.fields.push_back({"Content-Type", request.type, http::Name::content_type});
+  http::RequestHead new_head;
+  new_head.method = request.method;
+  new_head.target = request.target;
+  new_head.authority =
+      "localhost";  // the member that serves the request replaces this using its own app.origin
+  new_head.framing = {http::BodyKind::length, request.body.size()};
+  new_head.takes_trailers = is_grpc_type(request.type);
+  if (!request.type.empty())
+    new_head.fields.push_back({"Content-Type", request.type, http::Name::content_type});
   for (const http::Field& field : request.fields)
-    if (!field.value.empty()) own.fields.push_back(field);
+    if (!field.value.empty()) new_head.fields.push_back(field);
   // The feature's headers are copied along with the head, and then moved out of it.
-  const auto visible = std::ssize(own.fields);
+  const auto ordinary_fields = std::ssize(new_head.fields);
   for (const http::Field& field : request.feature_fields)
-    if (!field.value.empty()) own.fields.push_back(field);
-  head.assign(own);
+    if (!field.value.empty()) new_head.fields.push_back(field);
+  head.assign(new_head);
   metadata.clear();
   std::vector<http::Field>& fields = head.get().fields;
-  metadata.feature_fields.assign(fields.begin() + visible, fields.end());
-  fields.erase(fields.begin() + visible, fields.end());
+  metadata.feature_fields.assign(fields.begin() + ordinary_fields, fields.end());
+  fields.erase(fields.begin() + ordinary_fields, fields.end());
   metadata.from = context.view->name;
   metadata.is_state_call = request.is_state_call;
   find_endpoint(context);
@@ -216,7 +221,7 @@ void IncomingRequest::from_node(Context& context, const OwnRequest& request) {
   if (request.is_own_delivery()) overrides.place = forward::Place::local_only;
   metadata.delivery = request.delivery;
   http::encode_value(request.sender, metadata.sender);
-  if (!request.node.empty()) find_node(*context.view, std::string(request.node));
+  if (!request.node.empty()) direct_to_member(*context.view, std::string(request.node));
 }
 
 obs::RequestKind IncomingRequest::kind() const {
@@ -237,11 +242,11 @@ Millis IncomingRequest::response_time(const Context& context) const {
 
 // Returns how many times the request may be retried after an attempt that may have run. A count from a peer
 // isn't capped by this node's configuration, because the entry node has already applied its own limit.
-int IncomingRequest::retries(const Context& context) const {
+int IncomingRequest::max_retries(const Context& context) const {
   if (is_delivery()) return limits::delivery_retries;
   if (from_member && metadata.retries >= 0) return std::min(metadata.retries, limits::retries);
-  const bool own = route != nullptr && route->rule.retry;
-  const int most = own ? *route->rule.retry : context.config.forward.retry.max;
+  const bool route_sets_retry = route != nullptr && route->rule.retry;
+  const int most = route_sets_retry ? *route->rule.retry : context.config.forward.retry.max;
   return metadata.retries >= 0 ? std::min(most, metadata.retries) : most;
 }
 
@@ -277,9 +282,9 @@ bool IncomingRequest::is_in_forwarding_loop(std::string_view own_name) const {
   std::size_t seen = 0;
   for (std::size_t at = via.find(own_name); at != via.npos; at = via.find(own_name, at + own_name.size())) {
     const std::size_t end = at + own_name.size();
-    const bool whole =
+    const bool is_whole_name =
         at > 0 && via[at - 1] == ' ' && (end == via.size() || via[end] == ',' || via[end] == ' ');
-    if (whole && ++seen == limits::via_same) return true;
+    if (is_whole_name && ++seen == limits::via_same) return true;
   }
   return false;
 }
@@ -288,7 +293,7 @@ void IncomingRequest::prepare(forward::Request& forwarding, const Context& conte
                               bool awaits_continue) const {
   const auto& config = context.config.forward;
   const Millis time = response_time(context);
-  forward::Policy policy{.retries = retries(context),
+  forward::Policy policy{.retries = max_retries(context),
                          .max_hops = config.max_hops,
                          .backoff = config.retry.backoff,
                          .backoff_max = config.retry.backoff_max};
@@ -303,7 +308,7 @@ void IncomingRequest::prepare(forward::Request& forwarding, const Context& conte
                                  .deadline = started + (has_caller_timeout() ? metadata.timeout : time),
                                  .here_only = here_only || (is_unchecked(context) && !metadata.uses_pin),
                                  .named = {node, node_address},
-                                 .place = place(context),
+                                 .place = effective_place(context),
                                  .sticky = is_sticky,
                                  .uses_pin = metadata.uses_pin || seeks_capacity || takes_turns};
   forwarding.renew(policy, subject, context.self_address,
@@ -313,19 +318,20 @@ void IncomingRequest::prepare(forward::Request& forwarding, const Context& conte
 
 // prefer_local applies only while this node's app is up and the node is not draining. It never applies to a
 // key with turns, because the owner wouldn't know about a turn running on another member.
-forward::Place IncomingRequest::place(const Context& context) const {
+forward::Place IncomingRequest::effective_place(const Context& context) const {
   const api::View& view = *context.view;
-  const auto wished = overrides.place.value_or(forward::Place::owner);
-  if (wished != forward::Place::prefer_local) return wished;
-  const bool there = view.app.state == api::AppState::up && view.drain.state == api::DrainState::none &&
-                     view.app_settings.protocol != config::AppProtocol::tchannel;
-  return there && !has_turns(context) ? wished : forward::Place::owner;
+  const auto requested = overrides.place.value_or(forward::Place::owner);
+  if (requested != forward::Place::prefer_local) return requested;
+  const bool can_serve_locally = view.app.state == api::AppState::up &&
+                                 view.drain.state == api::DrainState::none &&
+                                 view.app_settings.protocol != config::AppProtocol::tchannel;
+  return can_serve_locally && !has_turns(context) ? requested : forward::Place::owner;
 }
 
 // --- requests that are addressed to a specific member
 
 // The member's address is resolved once and used for all attempts. Only SessionStage looks it up again.
-void IncomingRequest::find_node(const api::View& view, const std::string& name) {
+void IncomingRequest::direct_to_member(const api::View& view, const std::string& name) {
   const api::MemberView* member = api::find_member(view, name);
   here_only = name == view.name || (member != nullptr && member->self);
   if (here_only) return;
@@ -335,18 +341,19 @@ void IncomingRequest::find_node(const api::View& view, const std::string& name) 
 
 // Relays the request to a session's member, or to the member that a call is addressed to, on behalf of a peer
 // that can't reach that member directly.
-void IncomingRequest::follow_detour(const api::View& view) {
+void IncomingRequest::relay_to_named_member(const api::View& view) {
   if (metadata.hops != 1 || !(metadata.session || calls(&Endpoint::may_be_relayed))) return;
   const api::MemberView* const host = api::find_member(view, metadata.node);
   if (host != nullptr && (calls(&Endpoint::may_be_relayed) || api::still_serves(view, *host)))
-    find_node(view, host->name);
+    direct_to_member(view, host->name);
 }
 
 std::optional<api::Problem> IncomingRequest::validation_error(const api::View& view) const {
   using api::Code;
   if (const auto& fault = overrides.fault.empty() ? metadata.fault : overrides.fault; !fault.empty())
     return problem_of(Code::bad_request, fault);
-  if (!misuse_.empty()) return problem_of(Code::bad_request, std::string(misuse_));
+  if (!forbidden_header_error_.empty())
+    return problem_of(Code::bad_request, std::string(forbidden_header_error_));
   if (const routes::Callback* callback = forbidden_callback(view))
     return problem_of(Code::reserved_path, callback->refusal());
   if (!overrides.app.empty() && overrides.app != api::app_id_of(view)) {
@@ -357,7 +364,7 @@ std::optional<api::Problem> IncomingRequest::validation_error(const api::View& v
   }
   if (!node.empty() && !is_sticky && !is_own_)
     return calls(&Endpoint::may_be_relayed) ? std::nullopt : target_node_error(view);
-  if (is_of_session_here() && from_member && api::has_drained(view.drain))
+  if (has_session_here() && from_member && api::has_drained(view.drain))
     return problem_of(Code::draining, "the sticky sessions on " + view.name + " have ended or moved");
   if (!metadata.node.empty() && metadata.node != view.name && metadata.node != view.address)
     return problem_of(Code::unknown_node, "the request is for " + metadata.node +

@@ -6,7 +6,8 @@
 // A turn is the exclusive right to handle a request for a key. A delivery is a request that ringside has
 // stored and retries until it succeeds, such as a message or an alarm. A pin keeps a key on the member whose
 // app serves it (the pin holder), even if the hash ring names another owner. The adapter serves the API of
-// another runtime, so that apps written for it can use keys.
+// another runtime, so that apps written for it can use keys. A stage is request middleware. A view is a
+// snapshot of the cluster's members and hash ring.
 #pragma once
 
 #include <optional>
@@ -92,12 +93,13 @@ struct IncomingRequest {
     return from_member && metadata.check == config::ForwardCheck::none && !has_turns(context);
   }
   // Directs the request to the app of the member `name`, regardless of the ring.
-  void find_node(const api::View&, const std::string& name);
+  void direct_to_member(const api::View&, const std::string& name);
   // Returns the reason to reject the request, if any. Covers the checks that can be made before the ring
   // lookup.
   [[nodiscard]] std::optional<api::Problem> validation_error(const api::View&) const;
 
   [[nodiscard]] const http::RequestHead& http() const { return head.get(); }
+  // Whether this node has generated the request itself.
   [[nodiscard]] bool is_own() const { return is_own_; }
   [[nodiscard]] obs::RequestKind kind() const;
   // Whether the request may come from a handler that is calling another key. Any actor call counts, because
@@ -112,6 +114,7 @@ struct IncomingRequest {
   [[nodiscard]] bool observes() const { return metadata.turn == routes::TurnMode::none; }
 
   // --- API calls that ringside handles without the app (keys/calls.hpp)
+  // Whether this is such a call, and not a read.
   [[nodiscard]] bool is_changing_call() const { return metadata.is_state_call && !is_read(); }
   // Whether this is a call whose endpoint has the given property.
   [[nodiscard]] bool calls(bool Endpoint::* property) const {
@@ -128,12 +131,12 @@ struct IncomingRequest {
 
   // --- sessions (routes/session.hpp)
   // Whether the request's sticky session lives on this node's app.
-  [[nodiscard]] bool is_of_session_here() const {
+  [[nodiscard]] bool has_session_here() const {
     return metadata.session && (is_sticky || !metadata.node.empty());
   }
 
-  OwnedHead head;
-  Metadata metadata;
+  OwnedHead head;             // the request line and headers
+  Metadata metadata;          // the values that travel with the request from member to member
   Overrides overrides;        // per-request options of an API client
   std::string key;            // empty: the request is for a member, not for a key
   bool from_member = false;   // forwarded by another ringside
@@ -143,7 +146,7 @@ struct IncomingRequest {
   bool seeks_capacity = false;
   bool for_other_app = false;      // for another cluster's app, called through the adapter
   std::string node, node_address;  // the remote member that the request is addressed to; empty: none
-  bool is_sticky = false;          // fall back to the ring if the member from find_node() stops serving
+  bool is_sticky = false;  // fall back to the ring if the member from direct_to_member() stops serving
   const routes::CompiledRule* route = nullptr;  // the matched route; null: none matched, or from_member
   // Null unless this is a call that ringside handles without the app. Also null for an adapter's call that
   // another member has forwarded.
@@ -159,20 +162,24 @@ struct IncomingRequest {
 
  private:
   void clear();
+  // Copies the route's `pin` and `learn` options. `names_key` means that the request contains a key.
   void apply_pin_options(bool names_key);
   void mark_as_state_call(const http::RequestHead& from);
   void find_endpoint(const Context&);
+  // Keeps only the features' headers that this request may have.
   void filter_feature_fields(const Context&);
-  void follow_detour(const api::View&);
+  void relay_to_named_member(const api::View&);
   // Returns the reserved app path that this request is not allowed to call; nullptr if it is allowed.
   [[nodiscard]] const routes::Callback* forbidden_callback(const api::View&) const;
   [[nodiscard]] bool is_long_poll() const;
-  [[nodiscard]] int retries(const Context&) const;
-  [[nodiscard]] forward::Place place(const Context&) const;
+  [[nodiscard]] int max_retries(const Context&) const;
+  // Returns whether the request goes to its key's owner, or prefers or requires this node.
+  [[nodiscard]] forward::Place effective_place(const Context&) const;
   [[nodiscard]] std::optional<api::Problem> target_node_error(const api::View&) const;
 
-  bool is_own_ = false;      // created by this node (from_node)
-  std::string_view misuse_;  // EndpointField::misuse of a header that this request must not have
+  bool is_own_ = false;  // created by this node (from_node)
+  std::string_view
+      forbidden_header_error_;  // EndpointField::misuse of a header that this request must not have
   // Storage for values that `head` and `metadata` point to.
   ForwardedStore forwarded_;
   std::string target_, traceparent_, feature_value_;

@@ -17,7 +17,7 @@ api::KeyLoad& load_of(api::Stats& sum, std::uint32_t hash, std::string_view key,
 // Includes the time that an unfinished request has spent so far, so that a hanging handler shows up while it
 // is still running.
 void add_open_request(api::Stats& sum, const TimedRequest& open, Instant now) {
-  if (!open.counts || !open.is_measured(open.step)) return;
+  if (!open.awaits_counting || !open.is_measured(open.step)) return;
   TimedRequest::Spent spent = open.spent;
   spent.of(open.step) += now - open.since;
   api::KeyLoad& load = load_of(sum, open.key_hash(), open.key(), open.key().size());
@@ -25,7 +25,7 @@ void add_open_request(api::Stats& sum, const TimedRequest& open, Instant now) {
   ++(open.step < obs::Step::app ? load.waiting : load.running);
 }
 
-api::OpenRequest shown_request(const TimedRequest& open, Instant now) {
+api::OpenRequest describe_open_request(const TimedRequest& open, Instant now) {
   const IncomingRequest& request = open.exchange.request();
   const std::string_view target = request.http().target;
   const Instant started = open.exchange.started();
@@ -57,7 +57,7 @@ void Load::count(std::string_view address, std::string_view key) {
 }
 
 // Counters of departed members are kept until the table exceeds limits::members.
-void Load::forget_absent(const api::View& view) {
+void Load::forget_departed_members(const api::View& view) {
   if (owners.size() <= limits::members) return;
   boost::unordered::erase_if(
       owners, [&](const auto& item) { return api::kind_of(view, item.first) == PeerKind::unknown; });
@@ -71,22 +71,23 @@ void Load::add_to(api::Stats& sum, Instant now) const {
   stats.counted = keys.counted();
   api::add(sum, stats);
 
-  const std::string_view asked = sum.inquiry ? std::string_view(sum.inquiry->key) : "";
-  const std::uint32_t hash = ring::fingerprint32(asked);
+  const std::string_view inquired_key = sum.inquiry ? std::string_view(sum.inquiry->key) : "";
+  const std::uint32_t hash = ring::fingerprint32(inquired_key);
   slow_keys.for_each(now, [&](const obs::SlowKeys::Slot& slot) {
-    if (!sum.inquiry || (slot.hash == hash && slot.bytes == asked.size() && asked.starts_with(slot.shown())))
+    if (!sum.inquiry ||
+        (slot.hash == hash && slot.bytes == inquired_key.size() && inquired_key.starts_with(slot.shown())))
       load_of(sum, slot.hash, slot.shown(), slot.bytes).times.add(slot.times);
   });
   if (sum.inquiry) {
-    recent_turns.collect(asked, sum.inquiry->turns);
+    recent_turns.collect(inquired_key, sum.inquiry->turns);
     sum.inquiry->clocks = {Clock::now(), net::wall_now()};
   }
   std::size_t shown = 0;
   for (const TimedRequest& open : at_app) {
-    if (sum.inquiry && open.key() != asked) continue;
+    if (sum.inquiry && open.key() != inquired_key) continue;
     add_open_request(sum, open, now);
     if (sum.inquiry && shown++ < limits::key_requests_shown)
-      sum.inquiry->requests.push_back(shown_request(open, now));
+      sum.inquiry->requests.push_back(describe_open_request(open, now));
   }
 }
 

@@ -1,6 +1,9 @@
 // One worker's request statistics: the number of requests per owner, the most requested keys and the slowest
 // keys. GET /v1/stats sums them over all workers. This code runs for every request, so it allocates only when
 // it sees a new owner.
+//
+// A turn is the exclusive right to handle a request for a key. A view is a snapshot of the cluster's members
+// and hash ring.
 #pragma once
 
 #include <boost/intrusive/list.hpp>
@@ -40,8 +43,9 @@ struct TimedRequest
 
   explicit TimedRequest(HttpExchange& timed) : exchange(timed) {}
 
+  // Whether the time in this step is added to `spent`.
   [[nodiscard]] bool is_measured(obs::Step which) const {
-    return which >= obs::Step::turn && (which != obs::Step::response || counts);
+    return which >= obs::Step::turn && (which != obs::Step::response || awaits_counting);
   }
   [[nodiscard]] std::string_view key() const;  // empty if the request has no key
   [[nodiscard]] std::uint32_t key_hash() const;
@@ -50,7 +54,7 @@ struct TimedRequest
   obs::Step step = obs::Step::routing;
   // True until the request has been added to its key's statistics. Always false for long polls and event
   // streams.
-  bool counts = false;
+  bool awaits_counting = false;
   Instant since{};  // when `step` began; only set if this step or the previous one is_measured()
   Spent spent{};    // time spent in earlier steps
 };
@@ -62,14 +66,15 @@ struct Load {
   // Keys are sampled at random, because a fixed interval would always miss some keys of a periodic pattern.
   void count(std::string_view address, std::string_view key);
   // Drops the counters of addresses that are no longer members.
-  void forget_absent(const api::View&);
+  void forget_departed_members(const api::View&);
   // Adds this worker's statistics to `sum`.
   void add_to(api::Stats& sum, Instant now) const;
 
+  // The number of attempts, by member address.
   boost::unordered_flat_map<std::string, std::uint64_t, TextHash, std::equal_to<>> owners;
-  forward::HotKeys keys;
+  forward::HotKeys keys;  // the most requested keys
   obs::SlowKeys slow_keys;
-  obs::RecentTurns recent_turns;
+  obs::RecentTurns recent_turns;  // the latest requests of each key, for `ringside inspect`
   // The requests that this node's app is serving or that are waiting for it, oldest first.
   boost::intrusive::list<TimedRequest, boost::intrusive::constant_time_size<false>> at_app;
   Rng rng;

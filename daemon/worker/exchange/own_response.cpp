@@ -11,7 +11,7 @@ using forward::Failure;
 namespace {
 
 // Corrects an error that says `executed: no` when an earlier attempt may have run.
-void admit_earlier_attempt(api::Problem& problem, const IncomingRequest& request) {
+void account_for_earlier_attempt(api::Problem& problem, const IncomingRequest& request) {
   // A delivery (a stored message or alarm) that is no longer wanted keeps the code state_differs, because its
   // sender relies on that code to recognise it.
   const bool is_stale_delivery = request.is_delivery() && problem.code == Code::state_differs;
@@ -37,11 +37,12 @@ void send_whole(Downstream& downstream, const api::Response& response, bool to_h
   downstream.send_reply_end({});
 }
 
-Reconnects who_reconnects(const IncomingRequest& request, const Refusal& refusal) {
-  const bool is_held = request.event.has_value();
-  if (!request.from_ingress || (!refusal.code && !is_held) || !is_transient(refusal.status, refusal.code))
+Reconnects reconnecting_client_kind(const IncomingRequest& request, const Refusal& refusal) {
+  const bool is_held_connection = request.event.has_value();
+  if (!request.from_ingress || (!refusal.code && !is_held_connection) ||
+      !is_transient(refusal.status, refusal.code))
     return Reconnects::no;
-  return reconnects(request.http(), is_held);
+  return reconnects(request.http(), is_held_connection);
 }
 
 http::ResponseHead head_of(const api::Response& response) {
@@ -73,7 +74,7 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
                   const forward::Routing& routing, Pipeline& stages) {
   const api::View& view = *context.view;
   if (routing.executed_maybe() && !api::row(problem.code).executed_maybe)
-    admit_earlier_attempt(problem, request);
+    account_for_earlier_attempt(problem, request);
   if (request.metadata.is_state_call && problem.code == Code::app_error)  // state calls never reach an app
     problem.code = request.is_read() ? Code::peer_unreachable : Code::state_unconfirmed;
   problem.key = request.key;
@@ -92,16 +93,16 @@ void send_problem(Downstream& client, api::Problem problem, Context& context, co
   auto& metrics = context.metrics;
   // Declining a request for lack of spare capacity, declining to relay one, and redirecting to the member
   // that the key is pinned to are normal steps in placing a request, so they don't count as errors.
-  const bool is_step = problem.code == Code::not_owner
-                           ? request.metadata.offer || http::find(fields, "ringside-pinned-to")
-                           : problem.code == Code::circuit_open && request.metadata.came_as_detour;
-  if (!is_step && !request.calls(&Endpoint::is_poll))
+  const bool is_routing_step = problem.code == Code::not_owner
+                                   ? request.metadata.offer || http::find(fields, "ringside-pinned-to")
+                                   : problem.code == Code::circuit_open && request.metadata.came_as_detour;
+  if (!is_routing_step && !request.calls(&Endpoint::is_poll))
     (problem.executed_maybe() ? metrics.errors_executed_maybe : metrics.errors_executed_no).add();
   const Refusal refusal{problem.status.value_or(api::row(problem.code).status), problem.code};
-  if (const Reconnects kind = who_reconnects(request, refusal); kind != Reconnects::no) {
-    api::Response instead = ask_to_reconnect(request.http(), kind, refusal, context.rng);
-    for (const http::Field& field : fields) instead.headers.emplace_back(field.name, field.value);
-    return client.turn_away(std::move(instead));
+  if (const Reconnects kind = reconnecting_client_kind(request, refusal); kind != Reconnects::no) {
+    api::Response reconnect_response = ask_to_reconnect(request.http(), kind, refusal, context.rng);
+    for (const http::Field& field : fields) reconnect_response.headers.emplace_back(field.name, field.value);
+    return client.turn_away(std::move(reconnect_response));
   }
   send_whole(client, is_grpc(request.http().fields) ? render_for_grpc(problem) : api::render(problem),
              request.to_head(), fields);

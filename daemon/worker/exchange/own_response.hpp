@@ -18,7 +18,7 @@ void send_whole(Downstream&, const api::Response&, bool to_head, std::span<const
 // Decides whether the client should be asked to reconnect instead of receiving this error
 // (request/reconnect.hpp), and if so, returns the kind of client. An error status from the app is only
 // replaced for sockets that ringside holds. In all other cases the app talks to the client itself.
-[[nodiscard]] Reconnects who_reconnects(const IncomingRequest&, const Refusal&);
+[[nodiscard]] Reconnects reconnecting_client_kind(const IncomingRequest&, const Refusal&);
 
 // On the node that the client is connected to, adds Ringside-Owner and Ringside-Forward-Attempts for a
 // request that was routed by key, whichever node generated the response. `attempts` provides the storage for

@@ -18,8 +18,8 @@ namespace ringside::worker {
 // A waiter's position in the queue. Only RestartQueue accesses the fields.
 class RestartQueuePosition {
   friend class RestartQueue;
-  enum class Where : std::uint8_t { outside, waiting, released };
-  Where where_ = Where::outside;
+  enum class State : std::uint8_t { outside, waiting, released };
+  State state_ = State::outside;
   std::uint64_t sequence_ = 0;
   std::size_t bytes_ = 0;
 };
@@ -43,10 +43,11 @@ class RestartQueue {
  public:
   explicit RestartQueue(Context& context);
 
+  // Whether new requests must queue.
   [[nodiscard]] bool holding() const { return holding_; }
   // Whether this waiter must wait instead of trying the app now.
   [[nodiscard]] bool must_wait(const AppWaiter& waiter) const {
-    return holding_ && waiter.restart_position.where_ != RestartQueuePosition::Where::released;
+    return holding_ && waiter.restart_position.state_ != RestartQueuePosition::State::released;
   }
   // Call when connecting to the app has failed. Returns true if the request should wait for a restart.
   [[nodiscard]] bool may_wait(const AppWaiter&, bool nobody_listens);
@@ -54,27 +55,28 @@ class RestartQueue {
   [[nodiscard]] bool enter(AppWaiter&, std::size_t bytes);
   // Called when the waiter stops waiting or its attempt has ended. A no-op if it never waited.
   void leave(AppWaiter& waiter) {
-    if (waiter.restart_position.where_ != RestartQueuePosition::Where::outside) give_up_place(waiter);
+    if (waiter.restart_position.state_ != RestartQueuePosition::State::outside) remove_waiter(waiter);
   }
   // Call after context.view has been replaced.
   void on_view(bool ring_moved);
 
  private:
-  void hold();
-  void release();
-  void give_up_place(AppWaiter&);
-  template <class Tell>
-  void for_each_waiting(Tell);
+  void start_holding();
+  void release_waiters();
+  void remove_waiter(AppWaiter&);
+  template <class Callback>
+  void for_each_waiting(Callback);
 
   Context& context_;
   std::map<std::uint64_t, AppWaiter*> waiting_;  // keyed by arrival number (RestartQueuePosition::sequence_)
   std::uint64_t last_sequence_ = 0;
-  bool holding_ = false;
-  bool releasing_ = false;
-  std::uint64_t answers_seen_ = 0;  // AppView::answers when holding began; a change means the app is back
+  bool holding_ = false;    // new requests must queue
+  bool releasing_ = false;  // the app is back, and the queue is being emptied
+  std::uint64_t app_answers_at_hold_ =
+      0;  // AppView::answers when holding began; a change means the app is back
   // The number of released requests that are still in flight, and the current limit on that number.
-  std::size_t released_ = 0, released_max_ = 0;
-  net::Timer next_;  // defers releases to the next loop iteration, when a connection may be free
+  std::size_t released_count_ = 0, released_max_ = 0;
+  net::Timer release_timer_;  // defers releases to the next loop iteration, when a connection may be free
 };
 
 }  // namespace ringside::worker

@@ -16,6 +16,7 @@ namespace ringside::worker {
 // Limits the number of waiting requests on a worker, and the memory that they hold.
 class WaitingLimit {
  public:
+  // Counts one more waiting request that holds `bytes`. Returns false if that would exceed a limit.
   [[nodiscard]] bool take(std::size_t bytes) {
     if (requests_ >= limits::waiting || bytes_ + bytes > limits::waiting_bytes) return false;
     ++requests_;
@@ -36,8 +37,8 @@ class WaitingLimit {
 class RingWaiterPosition {
  private:
   friend class RingWaiters;
-  static constexpr std::size_t outside = static_cast<std::size_t>(-1);
-  std::size_t index_ = outside;
+  static constexpr std::size_t not_waiting = static_cast<std::size_t>(-1);
+  std::size_t index_ = not_waiting;
   std::size_t bytes_ = 0;
 };
 
@@ -46,7 +47,7 @@ class RingWaiter {
   // Called when the ring or this node's join state has changed. Must not destroy any waiter.
   virtual void ring_changed() = 0;
 
-  RingWaiterPosition ring_place;
+  RingWaiterPosition ring_position;
 
  protected:
   ~RingWaiter() = default;
@@ -63,8 +64,8 @@ class RingWaiters {
       metrics_.owner_wait_refused.add();
       return false;
     }
-    waiter.ring_place.bytes_ = bytes;
-    waiter.ring_place.index_ = waiters_.size();
+    waiter.ring_position.bytes_ = bytes;
+    waiter.ring_position.index_ = waiters_.size();
     waiters_.push_back(&waiter);
     metrics_.owner_waiting.add(1);
     return true;
@@ -72,12 +73,12 @@ class RingWaiters {
   // A no-op if the waiter is not waiting.
   void leave(RingWaiter& waiter) {
     if (!contains(waiter)) return;
-    RingWaiterPosition& place = waiter.ring_place;
+    RingWaiterPosition& place = waiter.ring_position;
     assert(waiters_[place.index_] == &waiter);
     waiters_[place.index_] = waiters_.back();
-    waiters_[place.index_]->ring_place.index_ = place.index_;
+    waiters_[place.index_]->ring_position.index_ = place.index_;
     waiters_.pop_back();
-    place.index_ = RingWaiterPosition::outside;
+    place.index_ = RingWaiterPosition::not_waiting;
     limit_.give_back(place.bytes_);
     metrics_.owner_waiting.add(-1);
   }
@@ -88,7 +89,7 @@ class RingWaiters {
       if (contains(*waiter)) waiter->ring_changed();
   }
   [[nodiscard]] static bool contains(const RingWaiter& waiter) {
-    return waiter.ring_place.index_ != RingWaiterPosition::outside;
+    return waiter.ring_position.index_ != RingWaiterPosition::not_waiting;
   }
 
  private:

@@ -15,12 +15,12 @@ namespace ringside::worker {
 
 class HttpExchange;
 
-enum class Next : bool { go, stop };
+enum class Next : bool { go, stop };  // whether the remaining stages get the event
 
 // Where a request originated on this node. Both pointers are null if it was forwarded by another member.
 struct RequestSource {
-  const Route* route = nullptr;  // set if a client sent the request
-  const OwnRequest* own = nullptr;
+  const Route* route = nullptr;                  // set if a client sent the request
+  const OwnRequest* internal_request = nullptr;  // set if this node has generated the request
 };
 
 // Response headers on their way to the client. The values of added headers must stay valid until they are
@@ -56,6 +56,7 @@ class Stage {
   virtual void on_forward(UpstreamHead&) {}  // may add headers to the request for another ringside
   virtual Next on_body(std::string_view) { return Next::go; }
   virtual Next on_body_end() { return Next::go; }
+  // Called when the request's timer fires, before routing handles it.
   virtual Next on_timeout(const forward::Facts&) { return Next::go; }
   // Called when connecting to the app has failed (HttpExchange::app_unreachable). One of the stages must
   // handle the failure and return Next::stop.
@@ -77,7 +78,7 @@ class Stage {
   virtual void on_trailers(http::Trailers&) {}  // called only if a trailer is named Ringside-*
   // Called for each piece of a response with Response::is_endless set. `end` is null for body data, and
   // points to the trailers when the response ends.
-  virtual void on_endless(const http::Trailers* /*end*/) {}
+  virtual void on_endless_response(const http::Trailers* /*end*/) {}
   virtual void on_end() {}  // releases the stage's resources; runs even if on_start() was skipped
 
   // --- hooks that are called only on the stage that was passed to HttpExchange::divert()
@@ -95,7 +96,7 @@ class Stage {
   HttpExchange& exchange_;
   Context& context_;
   IncomingRequest& request_;
-  forward::Request& forwarding_;
+  forward::Request& forwarding_;  // the state machine that decides when to send, retry or fail
 };
 
 // Owns the stages of one HttpExchange and dispatches each hook to them, except for the divert() hooks. Its

@@ -33,8 +33,8 @@ void UpstreamHead::begin(const Context& context, const IncomingRequest& request)
   head_.authority = from.authority;
   head_.framing = from.framing;
   head_.takes_trailers = from.takes_trailers;
-  const bool switchable = to_app ? app_protocol == AppProtocol::http1 : to_ringside;
-  head_.upgrade = switchable ? from.upgrade : std::string_view();
+  const bool may_upgrade = to_app ? app_protocol == AppProtocol::http1 : to_ringside;
+  head_.upgrade = may_upgrade ? from.upgrade : std::string_view();
   auto& fields = head_.fields;
   fields.assign(from.fields.begin(), from.fields.end());
   client_fields_ = fields.size();
@@ -62,9 +62,9 @@ void UpstreamHead::begin(const Context& context, const IncomingRequest& request)
   if (state.awaits_continue()) fields.push_back({"Expect", "100-continue", http::Name::expect});
   if (!metadata.max_forwards.empty()) fields.push_back({"Max-Forwards", metadata.max_forwards});
   if (to_app) {
-    add_for_app(request, context, state, body_ended);
+    add_app_headers(request, context, state, body_ended);
   } else {
-    add_limits(request, context, state);
+    add_timeout_and_retries(request, context, state);
   }
 }
 
@@ -126,8 +126,8 @@ void UpstreamHead::add_metadata(const IncomingRequest& request, const Context& c
 
 // Adds what remains of the caller's timeout and retry limit. If either header is omitted, the next member
 // uses its own configuration.
-void UpstreamHead::add_limits(const IncomingRequest& request, const Context& context,
-                              const forward::Request& state) {
+void UpstreamHead::add_timeout_and_retries(const IncomingRequest& request, const Context& context,
+                                           const forward::Request& state) {
   if (request.has_caller_timeout()) {
     const auto left = std::chrono::duration_cast<Millis>(state.deadline() - Clock::now());
     timeout_ = std::to_string(std::max<std::int64_t>(left.count(), 1)) + "ms";
@@ -145,8 +145,8 @@ void UpstreamHead::remove(http::Name name) {
       std::erase_if(head_.fields, [name](const http::Field& field) { return field.known == name; });
 }
 
-void UpstreamHead::add_for_app(const IncomingRequest& request, Context& context,
-                               const forward::Request& state, bool body_ended) {
+void UpstreamHead::add_app_headers(const IncomingRequest& request, Context& context,
+                                   const forward::Request& state, bool body_ended) {
   const api::View& view = *context.view;
   const forward::Routing& routing = state.routing();
   // For a ConnectionEvent, the feature adds these headers, because it knows the site that the client
@@ -159,8 +159,8 @@ void UpstreamHead::add_for_app(const IncomingRequest& request, Context& context,
   }
   add("Ringside-Owner", routing.preferred() ? routing.owner() : view.name);
   if (const auto since = request.has_key() ? view.ownership->since(routing.key_hash()) : 0; since != 0) {
-    if (std::exchange(printed_since_, since) != since) since_ = std::to_string(since);
-    add("Ringside-Owner-Since", since_);
+    if (std::exchange(printed_owner_since_, since) != since) owner_since_ = std::to_string(since);
+    add("Ringside-Owner-Since", owner_since_);
   }
   // Ringside-Deadline is sent only if the deadline is final. Unless the caller has set a timeout, each piece
   // of the request body extends the deadline. A route that has disabled its timeout has no deadline at all.
@@ -171,8 +171,8 @@ void UpstreamHead::add_for_app(const IncomingRequest& request, Context& context,
   // The session suffix identifies this member. The app appends it to the session ids that it puts in bodies
   // and URLs.
   if (request.metadata.session)
-    if (const auto mark = api::session_suffix_of(view, view.name); !mark.empty())
-      add("Ringside-Session-Suffix", mark);
+    if (const auto suffix = api::session_suffix_of(view, view.name); !suffix.empty())
+      add("Ringside-Session-Suffix", suffix);
   app_token_ = context.app_token;
   if (app_token_) add("Ringside-App-Token", *app_token_);
 }

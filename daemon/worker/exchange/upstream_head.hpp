@@ -1,6 +1,9 @@
 // Builds the request line and headers for one attempt. This node's app gets headers that describe the
 // request, another ringside gets the forwarding metadata, and a ringpop-node gets the headers that its app
 // may need.
+//
+// A view is a snapshot of the cluster's members and hash ring. A stage is request middleware. A pin keeps a
+// key on the member whose app serves it, even if the hash ring names another owner.
 #pragma once
 
 #include <cassert>
@@ -19,7 +22,7 @@ namespace ringside::worker {
 
 class UpstreamHead {
  public:
-  enum class Towards : unsigned char { app, ringside, ringpop_node };
+  enum class Towards : unsigned char { app, ringside, ringpop_node };  // the kind of receiver
 
   // Computes the values that all attempts of a new request share: the encoded key and Via.
   void begin(const Context&, const IncomingRequest&);
@@ -41,15 +44,16 @@ class UpstreamHead {
   }
   // The result remains valid for as long as the head does.
   [[nodiscard]] std::string_view app_origin() const { return view_->app_settings.origin; }
-  void remove(http::Name);                         // removes a header that the client sent
-  void fit() { fit_head(head_, client_fields_); }  // call after the last add() or remove()
+  void remove(http::Name);  // removes a header that the client sent
+  // Drops optional headers if the head is too large. Call after the last add() or remove().
+  void trim_to_fit() { fit_head(head_, client_fields_); }
 
   bool wants_kept_connection = false;  // reuse a connection even if the request is unsafe to retry
 
  private:
   void add_metadata(const IncomingRequest&, const Context&, const forward::Request&, int hops, bool detour);
-  void add_limits(const IncomingRequest&, const Context&, const forward::Request&);
-  void add_for_app(const IncomingRequest&, Context&, const forward::Request&, bool body_ended);
+  void add_timeout_and_retries(const IncomingRequest&, const Context&, const forward::Request&);
+  void add_app_headers(const IncomingRequest&, Context&, const forward::Request&, bool body_ended);
 
   friend class UpstreamHeads;
   http::RequestHead head_;
@@ -59,8 +63,9 @@ class UpstreamHead {
   api::ViewPtr view_;
   // Storage for the header values of `head_`.
   std::string key_, binary_key_, via_, hops_, timeout_, metadata_, retry_, response_timeout_, check_,
-      session_, pin_time_, since_, deadline_;
-  std::int64_t printed_since_ = 0;  // the number formatted in `since_`; cached because most keys share it
+      session_, pin_time_, owner_since_, deadline_;
+  std::int64_t printed_owner_since_ =
+      0;  // the number formatted in `owner_since_`; cached because most keys share it
   security::AppTokenPtr app_token_;
 };
 
@@ -68,21 +73,22 @@ class UpstreamHead {
 class UpstreamHeads {
  public:
   [[nodiscard]] std::unique_ptr<UpstreamHead> take() {
-    if (spare_.empty()) return std::make_unique<UpstreamHead>();
-    auto head = std::move(spare_.back());
-    spare_.pop_back();
+    if (unused_heads_.empty()) return std::make_unique<UpstreamHead>();
+    auto head = std::move(unused_heads_.back());
+    unused_heads_.pop_back();
     return head;
   }
   void give_back(std::unique_ptr<UpstreamHead> head) {
     assert(head != nullptr);
-    spare_.push_back(std::move(head));
+    unused_heads_.push_back(std::move(head));
   }
+  // Drops the unused heads' references to old views, so that those can be freed.
   void release_views() {
-    for (const auto& head : spare_) head->view_.reset();
+    for (const auto& head : unused_heads_) head->view_.reset();
   }
 
  private:
-  std::vector<std::unique_ptr<UpstreamHead>> spare_;
+  std::vector<std::unique_ptr<UpstreamHead>> unused_heads_;
 };
 
 }  // namespace ringside::worker

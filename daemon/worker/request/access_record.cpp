@@ -17,26 +17,27 @@
 namespace ringside::worker {
 namespace {
 
-void add_text(std::string& line, std::string_view name, std::string_view value) {
+void append_text_field(std::string& line, std::string_view name, std::string_view value) {
   if (value.empty()) return;
   line.append(",\"").append(name).append("\":");
   obs::append_quoted(line, value);
 }
 
-void add_number(std::string& line, std::string_view name, std::string_view digits) {
+void append_number_field(std::string& line, std::string_view name, std::string_view digits) {
   if (!digits.empty()) line.append(",\"").append(name).append("\":").append(digits);
 }
 
-void add_key(std::string& line, const std::string& name, const AccessRecord::Key& key) {
+void append_key_field(std::string& line, const std::string& name, const AccessRecord::Key& key) {
   if (key.bytes.empty()) return;
-  if (key.is_secret) return add_text(line, name + "_hash", "0x" + hex(ring::fingerprint32(key.bytes), 8));
+  if (key.is_secret)
+    return append_text_field(line, name + "_hash", "0x" + hex(ring::fingerprint32(key.bytes), 8));
   const api::KeyText shown = api::key_text(key.bytes);
-  add_text(line, name, shown.text);
-  if (shown.percent) add_text(line, name + "_encoding", "percent");
+  append_text_field(line, name, shown.text);
+  if (shown.percent) append_text_field(line, name + "_encoding", "percent");
 }
 
 // Appends printable ASCII. Other bytes, quotes and backslashes are escaped.
-void add_plain(std::string& line, std::string_view text) {
+void append_escaped(std::string& line, std::string_view text) {
   for (const char c : text) {
     const auto byte = static_cast<unsigned char>(c);
     if (byte > 0x1f && byte < 0x7f && c != '"' && c != '\\')
@@ -47,7 +48,7 @@ void add_plain(std::string& line, std::string_view text) {
 }
 
 // Appends the time in the form "10/Oct/2000:13:55:36 +0000".
-void add_common_time(std::string& line, WallTime time) {
+void append_common_log_time(std::string& line, WallTime time) {
   const std::time_t seconds = std::chrono::system_clock::to_time_t(time);
   std::tm parts{};
   ::gmtime_r(&seconds, &parts);
@@ -63,7 +64,7 @@ void add_common_time(std::string& line, WallTime time) {
 }  // namespace
 
 AccessRecord::AccessRecord(const http::RequestHead& head, const Client* client, Instant now)
-    : begun_(now),
+    : began_at_(now),
       method_(head.method),
       target_(head.upgrade.empty() ? head.target : head.target.substr(0, head.target.find('?'))),
       host_(head.authority),
@@ -99,7 +100,7 @@ void AccessRecord::reply(const http::ResponseHead& head) {
 // Returns the target with secrets removed. An API request carries its key in the third path segment or in the
 // query. A socket's query is never logged, because that is where a browser has to put its token. For upgrade
 // requests, the constructor has already dropped the query.
-std::string AccessRecord::shown_target() const {
+std::string AccessRecord::redacted_target() const {
   const bool hides_key = subject.key.is_secret && target_.starts_with("/v1/") && listener_ == "api";
   if (!hides_key && subject.kind < obs::RequestKind::socket_open) return target_;
   std::string path = target_.substr(0, target_.find('?'));
@@ -120,46 +121,46 @@ void AccessRecord::write_json(End end, WallTime time, Instant now, std::string& 
   line += R"({"ts":")";
   obs::append_time(line, std::chrono::floor<Millis>(time));
   line += '"';
-  add_text(line, "kind", name_of(subject.kind));
-  add_text(line, "listener", listener_);
-  add_text(line, "client", client_);
-  add_text(line, "http", version_);
-  add_text(line, "method", method_);
-  add_text(line, "host", host_);
-  add_text(line, "target", shown_target());
-  add_key(line, "key", subject.key);
-  add_key(line, "sender", subject.sender);
-  add_text(line, "message_id", subject.message_id);
-  add_text(line, "socket", subject.connection);
-  add_number(line, "status", std::to_string(status_));
-  add_number(line, "bytes_in", std::to_string(bytes_in_));
-  add_number(line, "bytes_out", std::to_string(bytes_out_));
-  const auto took = std::chrono::duration_cast<std::chrono::microseconds>(now - begun_).count();
+  append_text_field(line, "kind", name_of(subject.kind));
+  append_text_field(line, "listener", listener_);
+  append_text_field(line, "client", client_);
+  append_text_field(line, "http", version_);
+  append_text_field(line, "method", method_);
+  append_text_field(line, "host", host_);
+  append_text_field(line, "target", redacted_target());
+  append_key_field(line, "key", subject.key);
+  append_key_field(line, "sender", subject.sender);
+  append_text_field(line, "message_id", subject.message_id);
+  append_text_field(line, "socket", subject.connection);
+  append_number_field(line, "status", std::to_string(status_));
+  append_number_field(line, "bytes_in", std::to_string(bytes_in_));
+  append_number_field(line, "bytes_out", std::to_string(bytes_out_));
+  const auto took = std::chrono::duration_cast<std::chrono::microseconds>(now - began_at_).count();
   std::array<char, 32> ms{};
   const int size = std::snprintf(ms.data(), ms.size(), "%lld.%03d", static_cast<long long>(took / 1000),
                                  static_cast<int>(took % 1000));
-  add_number(line, "took_ms", {ms.data(), static_cast<std::size_t>(size)});
-  add_text(line, "owner", owner_);
-  add_text(line, "served_by", served_by_);
-  add_number(line, "hops", hops_);
-  add_number(line, "attempts", attempts_);
-  add_text(line, "error", error_);
-  add_text(line, "request_id", subject.request_id);
+  append_number_field(line, "took_ms", {ms.data(), static_cast<std::size_t>(size)});
+  append_text_field(line, "owner", owner_);
+  append_text_field(line, "served_by", served_by_);
+  append_number_field(line, "hops", hops_);
+  append_number_field(line, "attempts", attempts_);
+  append_text_field(line, "error", error_);
+  append_text_field(line, "request_id", subject.request_id);
   if (end == End::cut) line += R"(,"cut":true)";
   line += '}';
 }
 
 // Common Log Format: host ident authuser date request status bytes. The key takes the place of authuser.
 void AccessRecord::write_common(WallTime time, std::string& line) const {
-  add_plain(line, client_.empty() ? "-" : client_);
+  append_escaped(line, client_.empty() ? "-" : client_);
   const Key& key = subject.key;
   line += " - " + (key.bytes.empty() || key.is_secret ? "-" : http::percent_encode(key.bytes)) + " [";
-  add_common_time(line, time);
+  append_common_log_time(line, time);
   line += "] \"";
   if (!method_.empty()) {
-    add_plain(line, method_);
-    add_plain(line += ' ', shown_target());
-    add_plain(line += " HTTP/", version_);
+    append_escaped(line, method_);
+    append_escaped(line += ' ', redacted_target());
+    append_escaped(line += " HTTP/", version_);
   } else {
     line += '-';
   }

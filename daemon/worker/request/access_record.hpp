@@ -27,7 +27,7 @@ class AccessRecord {
   struct Subject {
     obs::RequestKind kind = obs::RequestKind::request;
     Key key{}, sender{};
-    std::string message_id{}, connection{}, request_id{};
+    std::string message_id{}, connection{}, request_id{};  // `connection` is logged as "socket"
   };
 
   // For a request that could not be parsed, pass a head with an empty method. Pass a null client for a
@@ -36,21 +36,22 @@ class AccessRecord {
 
   Subject subject;
 
-  void request_body(std::size_t bytes) { bytes_in_ += bytes; }
-  void reply(const http::ResponseHead&);
+  void request_body(std::size_t bytes) { bytes_in_ += bytes; }  // counts bytes of the request body
+  void reply(const http::ResponseHead&);          // records the response's status and routing headers
   void fail(int status, std::string_view error);  // call instead of reply()
-  void reply_body(std::size_t bytes) { bytes_out_ += bytes; }
+  void reply_body(std::size_t bytes) { bytes_out_ += bytes; }  // counts bytes of the response body
 
   enum class End : std::uint8_t { whole, cut };  // cut: one side disconnected before the end
+  // Appends the record to `line`, without a line break.
   void write(config::AccessLogFormat, End, WallTime, Instant now, std::string& line) const;
 
  private:
   // The request target, with secrets removed.
-  [[nodiscard]] std::string shown_target() const;
+  [[nodiscard]] std::string redacted_target() const;
   void write_json(End, WallTime, Instant now, std::string& line) const;
   void write_common(WallTime, std::string& line) const;
 
-  Instant begun_;
+  Instant began_at_;
   std::string client_, method_, target_, host_, version_;
   std::string_view listener_;
   int status_ = 0;  // 0: there was no response

@@ -22,7 +22,7 @@ bool is_trusted(const config::Config& config, const std::string& address) {
 }
 
 // Returns the bearer token in an Authorization header, or an empty string if there is none.
-std::string_view bearer_of(std::string_view value) {
+std::string_view bearer_token_of(std::string_view value) {
   constexpr std::string_view scheme = "bearer ";
   if (value.size() <= scheme.size() || !http::equals_ignore_case(value.substr(0, scheme.size()), scheme))
     return {};
@@ -30,6 +30,7 @@ std::string_view bearer_of(std::string_view value) {
   return value.substr(std::min(value.find_first_not_of(' '), value.size()));
 }
 
+// Whether the socket is a unix socket with root or the daemon's own user at its other end.
 bool is_operator(int socket) {
   int domain = 0;
   socklen_t size = sizeof domain;
@@ -43,16 +44,16 @@ bool is_operator(int socket) {
 }  // namespace
 
 ApiAccess::Caller ApiAccess::caller(int socket) const {
-  return {.is_local = local_, .is_operator = is_operator(socket)};
+  return {.is_local = listener_is_local_, .is_operator = is_operator(socket)};
 }
 
-ApiAccess::Verdict ApiAccess::judge(const http::RequestHead& head, const Caller& caller) const {
+ApiAccess::Verdict ApiAccess::determine_role(const http::RequestHead& head, const Caller& caller) const {
   if (!tokens_) return {};
   Verdict verdict{.role = caller.is_operator ? Role::ops : caller.is_local ? Role::app : Role::none};
   for (const auto& [name, value, known] : head.fields) {
     const bool authorization = known == http::Name::authorization;
     if (!authorization && !http::equals_ignore_case(name, "ringside-token")) continue;
-    const auto role = tokens_->role_of(authorization ? bearer_of(value) : value);
+    const auto role = tokens_->role_of(authorization ? bearer_token_of(value) : value);
     verdict.by_token = verdict.by_token || role != Role::none;
     verdict.wrong_token = verdict.wrong_token || (!authorization && role == Role::none);
     verdict.authorization = verdict.authorization || (authorization && role != Role::none);

@@ -28,7 +28,8 @@ namespace ringside::worker {
 // Each instance belongs to one worker. The tokens may be replaced between requests.
 class ApiAccess {
  public:
-  explicit ApiAccess(const Address& listener) : local_(listener.is_loopback() || listener.is_unix()) {}
+  explicit ApiAccess(const Address& listener)
+      : listener_is_local_(listener.is_loopback() || listener.is_unix()) {}
   void set_tokens(security::TokensPtr tokens) { tokens_ = std::move(tokens); }
 
   // Where a connection comes from. For a unix socket, caller() asks the kernel which user is at the other
@@ -45,11 +46,10 @@ class ApiAccess {
     bool wrong_token = false;    // the request has an invalid token in Ringside-Token
     bool authorization = false;  // the token is in Authorization, so that header isn't passed to the app
   };
-  // Determines the request's role.
-  [[nodiscard]] Verdict judge(const http::RequestHead&, const Caller&) const;
+  [[nodiscard]] Verdict determine_role(const http::RequestHead&, const Caller&) const;
 
  private:
-  bool local_;
+  bool listener_is_local_;
   security::TokensPtr tokens_;
 };
 

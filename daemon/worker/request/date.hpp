@@ -17,7 +17,7 @@ class DateField {
   void add_to(http::ResponseHead&);
 
  private:
-  Instant good_until_{};
+  Instant text_expires_at_{};
   std::string text_;
 };
 
@@ -28,7 +28,7 @@ class Times {
   [[nodiscard]] std::string_view at(Instant);
 
  private:
-  Instant second_ = never;  // start of the second that text_ shows
+  Instant second_began_at_ = never;  // start of the second that text_ shows
   TimeText text_{};
 };
 

@@ -7,14 +7,14 @@ namespace ringside::worker {
 
 namespace {
 
-bool has_method(std::string_view methods, std::string_view method) {
+bool lists_method(std::string_view methods, std::string_view method) {
   if (methods.empty()) return true;
   while (!methods.empty())
     if (take_until(methods, ' ') == method) return true;
   return false;
 }
 
-bool has_path(const Endpoint& endpoint, std::string_view path) {
+bool matches_path(const Endpoint& endpoint, std::string_view path) {
   using enum Endpoint::Paths;
   if (!take_prefix(path, endpoint.path)) return false;
   return path.empty() || (path.front() == '/' && endpoint.paths != exact && endpoint.paths != exact_or_key);
@@ -23,19 +23,19 @@ bool has_path(const Endpoint& endpoint, std::string_view path) {
 }  // namespace
 
 void Endpoints::add(std::span<const Endpoint> table) {
-  for (const Endpoint& each : table) all_.push_back(&each);
+  for (const Endpoint& each : table) endpoints_.push_back(&each);
 }
 
 const Endpoint* Endpoints::find(std::string_view method, std::string_view target, bool is_member) const {
   const std::string_view path = target.substr(0, target.find('?'));
-  for (const Endpoint* each : all_)
-    if (has_path(*each, path) && has_method(each->methods, method) && (is_member || !each->is_internal))
+  for (const Endpoint* each : endpoints_)
+    if (matches_path(*each, path) && lists_method(each->methods, method) && (is_member || !each->is_internal))
       return each;
   return nullptr;
 }
 
 const EndpointField* Endpoints::find_field(std::string_view name) const {
-  for (const Endpoint* each : all_)
+  for (const Endpoint* each : endpoints_)
     if (const EndpointField* field = worker::find_field(*each, name)) return field;
   return nullptr;
 }

@@ -103,7 +103,7 @@ class Endpoints {
   [[nodiscard]] const EndpointField* find_field(std::string_view name) const;
 
  private:
-  std::vector<const Endpoint*> all_;
+  std::vector<const Endpoint*> endpoints_;
 };
 
 // Returns null if the endpoint doesn't read this header.

@@ -1,6 +1,7 @@
 // Rewrites the headers of requests and responses at each hop. The entry node is the member that the client is
 // connected to. Ringside-Passport is the header in which members pass on a request's hop count, origin and
-// id.
+// id. A key's turn is a request's right to use the key, a pinned key stays on one member even if the ring
+// changes, and effects are actions that the app's response asks ringside to commit with the turn.
 #include "daemon/worker/request/fields.hpp"
 
 #include <algorithm>
@@ -21,9 +22,9 @@ namespace {
 
 // Headers that are listed in Connection are normally removed. This one is kept, because routing depends on
 // it.
-constexpr std::string_view kept = "ringside-key";
+constexpr std::string_view routing_key_header = "ringside-key";
 
-constexpr std::string_view nobody = "-";  // in Ringside-Passport: no client address
+constexpr std::string_view no_client = "-";  // in Ringside-Passport: no client address
 
 // Whether this Connection value lists a header other than the standard hop-by-hop ones, which are always
 // removed.
@@ -37,20 +38,21 @@ bool lists_custom_header(std::string_view value) noexcept {
 }
 
 // Parses Ringside-Passport into `metadata`. Returns the HTTP version that the client used at the entry node.
-[[gnu::flatten]] std::string_view read_metadata(std::string_view text, Metadata& metadata) {
+[[gnu::flatten]] std::string_view parse_passport(std::string_view text, Metadata& metadata) {
   const auto hops = take_until(text, ' ');
   std::from_chars(hops.data(), hops.data() + hops.size(), metadata.hops);
   metadata.hops = std::max(metadata.hops, 1);
   const auto version = take_until(text, ' ');
   metadata.from = take_until(text, ' ');
   metadata.client = take_until(text, ' ');
-  if (metadata.client == nobody) metadata.client.clear();
+  if (metadata.client == no_client) metadata.client.clear();
   metadata.request_id = text;
   return version;
 }
 
-// Decrements Max-Forwards for the next hop. A value that is not a number is passed on unchanged.
-bool take_max_forwards(std::string_view value, Metadata& metadata) {
+// Decrements Max-Forwards for the next hop. A value that is not a number is passed on unchanged, and the
+// result is then false.
+bool decrement_max_forwards(std::string_view value, Metadata& metadata) {
   const auto left = http1::parse_length(value);
   if (left) metadata.max_forwards = std::to_string(*left - (*left > 0));
   return left.has_value();
@@ -65,22 +67,24 @@ int parse_retries(std::string_view value) noexcept {
 }
 
 template <class Value>
-struct Word {
+struct AllowedValue {
   std::string_view text;
   Value value;
 };
-constexpr std::array<Word<forward::Place>, 3> places = {{{"owner", forward::Place::owner},
-                                                         {"local-only", forward::Place::local_only},
-                                                         {"prefer-local", forward::Place::prefer_local}}};
-constexpr std::array<Word<config::ForwardCheck>, 3> checks = {{{"key", config::ForwardCheck::key},
-                                                               {"view", config::ForwardCheck::view},
-                                                               {"none", config::ForwardCheck::none}}};
+constexpr std::array<AllowedValue<forward::Place>, 3> route_header_values = {
+    {{"owner", forward::Place::owner},
+     {"local-only", forward::Place::local_only},
+     {"prefer-local", forward::Place::prefer_local}}};
+constexpr std::array<AllowedValue<config::ForwardCheck>, 3> check_header_values = {
+    {{"key", config::ForwardCheck::key},
+     {"view", config::ForwardCheck::view},
+     {"none", config::ForwardCheck::none}}};
 
 // Sets `value` from the entry of `words` that matches `text`. If the header is invalid or repeated, writes an
 // error message to `fault`.
 template <class Words, class Value>
-void take_word(std::string_view field, std::string_view text, const Words& words, std::optional<Value>& value,
-               std::string& fault) {
+void parse_enum_header(std::string_view field, std::string_view text, const Words& words,
+                       std::optional<Value>& value, std::string& fault) {
   const auto found = std::ranges::find(words, text, [](const auto& word) { return word.text; });
   if (found != words.end() && !value) {
     value = found->value;
@@ -91,28 +95,29 @@ void take_word(std::string_view field, std::string_view text, const Words& words
   for (const auto& word : words) fault.append(&word == words.data() ? " " : ", ").append(word.text);
 }
 
-bool take_hex(std::string_view text, std::uint32_t& number) {
+// Returns false unless all of `text` is a hexadecimal number.
+bool parse_hex_u32(std::string_view text, std::uint32_t& number) {
   const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number, 16);
   return parsed.ec == std::errc() && parsed.ptr == text.data() + text.size();
 }
 
 // Reads Ringside-Check: what the entry node wants this node to check.
 // For an unknown word the default applies: the key's ownership is checked.
-void take_check(std::string_view value, Metadata& metadata) {
+void parse_check_header(std::string_view value, Metadata& metadata) {
   const auto word = take_until(value, ' ');
   if (word == "none") metadata.check = config::ForwardCheck::none;
-  if (word == "view" && take_hex(value, metadata.ring)) metadata.check = config::ForwardCheck::view;
+  if (word == "view" && parse_hex_u32(value, metadata.ring)) metadata.check = config::ForwardCheck::view;
 }
 
-void take_offer(std::string_view value, Metadata& metadata) {
+void parse_offer_header(std::string_view value, Metadata& metadata) {
   Offer offer{.spills = take_until(value, ' ') == "requests"};
-  if (take_hex(take_until(value, ' '), offer.bound) && take_hex(take_until(value, ' '), offer.ring))
+  if (parse_hex_u32(take_until(value, ' '), offer.bound) && parse_hex_u32(take_until(value, ' '), offer.ring))
     metadata.offer = offer;
 }
 
 // Reads a header that carries a setting of the entry node's route, or an option of the caller. Returns false
 // if the header is neither.
-bool take_from_entry(std::string_view name, std::string_view value, Metadata& metadata) {
+bool parse_entry_node_header(std::string_view name, std::string_view value, Metadata& metadata) {
   if (http::equals_ignore_case(name, "ringside-route-timeout")) {
     if (const auto timeout = parse_duration(value))
       metadata.response_timeout = std::clamp(*timeout, Millis::zero(), Millis(limits::timeout_max));
@@ -121,7 +126,7 @@ bool take_from_entry(std::string_view name, std::string_view value, Metadata& me
   } else if (http::equals_ignore_case(name, "ringside-secured")) {
     metadata.secured = true;
   } else if (http::equals_ignore_case(name, "ringside-check")) {
-    take_check(value, metadata);
+    parse_check_header(value, metadata);
   } else if (http::equals_ignore_case(name, "ringside-session")) {
     metadata.session = routes::parse_session(value);
   } else if (http::equals_ignore_case(name, "ringside-long-poll")) {
@@ -140,7 +145,7 @@ bool take_from_entry(std::string_view name, std::string_view value, Metadata& me
   } else if (http::equals_ignore_case(name, "ringside-pinned-to")) {
     metadata.holder = value;
   } else if (http::equals_ignore_case(name, "ringside-offer")) {
-    take_offer(value, metadata);
+    parse_offer_header(value, metadata);
   } else if (http::equals_ignore_case(name, "ringside-state-call")) {
     metadata.is_state_call = true;
   } else if (http::equals_ignore_case(name, "ringside-call-id")) {
@@ -152,7 +157,7 @@ bool take_from_entry(std::string_view name, std::string_view value, Metadata& me
   } else if (http::equals_ignore_case(name, "ringside-sender")) {
     metadata.sender = value;
   } else if (http::equals_ignore_case(name, "ringside-age")) {
-    if (std::uint32_t age = 0; take_hex(value, age)) metadata.age = std::chrono::microseconds(age);
+    if (std::uint32_t age = 0; parse_hex_u32(value, age)) metadata.age = std::chrono::microseconds(age);
   } else if (http::equals_ignore_case(name, "ringside-abort")) {
     metadata.aborts = true;
   } else if (http::equals_ignore_case(name, "ringside-detour")) {
@@ -164,11 +169,11 @@ bool take_from_entry(std::string_view name, std::string_view value, Metadata& me
 }
 
 // Reads one of the caller's optional override headers. Returns false if the header is not one.
-bool take_override(std::string_view name, std::string_view value, Overrides& overrides) {
+bool parse_override_header(std::string_view name, std::string_view value, Overrides& overrides) {
   if (http::equals_ignore_case(name, "ringside-route")) {
-    take_word("Ringside-Route", value, places, overrides.place, overrides.fault);
+    parse_enum_header("Ringside-Route", value, route_header_values, overrides.place, overrides.fault);
   } else if (http::equals_ignore_case(name, "ringside-check")) {
-    take_word("Ringside-Check", value, checks, overrides.check, overrides.fault);
+    parse_enum_header("Ringside-Check", value, check_header_values, overrides.check, overrides.fault);
   } else if (http::equals_ignore_case(name, "ringside-app")) {
     if (value.empty() || !overrides.app.empty())
       overrides.fault = "Ringside-App is empty or appears more than once; it must name one app";
@@ -179,26 +184,26 @@ bool take_override(std::string_view name, std::string_view value, Overrides& ove
   return true;
 }
 
-constexpr std::string_view for_field = "x-forwarded-for";
-constexpr std::string_view elements_field = "forwarded";
+constexpr std::string_view x_forwarded_for_header = "x-forwarded-for";
+constexpr std::string_view forwarded_header = "forwarded";
 
 std::string_view scheme(bool secured) {
   return secured ? "https" : "http";
 }
 
-// Removes all headers called `name` and joins their values in `into` (RFC 9110 5.3). Returns false if there
+// Removes all headers called `name` and joins their values in `joined` (RFC 9110 5.3). Returns false if there
 // were none.
-bool take_and_join(http::RequestHead& head, std::string_view name, std::string& into) {
-  into.clear();
+bool remove_and_join(http::RequestHead& head, std::string_view name, std::string& joined) {
+  joined.clear();
   for (const auto& field : head.fields)
-    if (http::equals_ignore_case(field.name, name)) (into += into.empty() ? "" : ", ") += field.value;
+    if (http::equals_ignore_case(field.name, name)) (joined += joined.empty() ? "" : ", ") += field.value;
   return std::erase_if(head.fields, [name](const http::Field& field) {
            return http::equals_ignore_case(field.name, name);
          }) > 0;
 }
 
 // RFC 7239 4: an IPv6 address is bracketed and quoted. A client without an address is "unknown".
-void add_element(std::string& elements, const std::string& address, bool secured) {
+void append_forwarded_element(std::string& elements, const std::string& address, bool secured) {
   elements += elements.empty() ? "for=" : ", for=";
   if (address == "unix") {
     elements += "unknown";
@@ -216,20 +221,21 @@ void OwnedHead::assign(const http::RequestHead& head) {
   std::size_t size = head.method.size() + head.target.size() + head.authority.size() + head.upgrade.size();
   for (const auto& field : head.fields) size += field.name.size() + field.value.size();
   if (bytes_.size() < size) bytes_.resize(size);
-  auto keep = [to = bytes_.data()](std::string_view text) mutable {
+  auto copy_to_storage = [to = bytes_.data()](std::string_view text) mutable {
     return std::string_view(std::exchange(to, std::copy_n(text.data(), text.size(), to)), text.size());
   };
-  head_.method = keep(head.method);
-  head_.target = keep(head.target);
-  head_.authority = keep(head.authority);
+  head_.method = copy_to_storage(head.method);
+  head_.target = copy_to_storage(head.target);
+  head_.authority = copy_to_storage(head.authority);
   head_.fields = head.fields;
-  for (auto& field : head_.fields) field = {keep(field.name), keep(field.value), field.known};
+  for (auto& field : head_.fields)
+    field = {copy_to_storage(field.name), copy_to_storage(field.value), field.known};
   head_.framing = head.framing;
   head_.http10 = head.http10;
   head_.http2 = head.http2;
   head_.keep_alive = head.keep_alive;
   head_.expect_continue = head.expect_continue;
-  head_.upgrade = keep(head.upgrade);
+  head_.upgrade = copy_to_storage(head.upgrade);
   head_.takes_trailers = head.takes_trailers;
 }
 
@@ -237,14 +243,14 @@ OwnedResponseHead::OwnedResponseHead(const http::ResponseHead& head) : head_(hea
   std::size_t size = head.reason.size() + head.upgrade.size();
   for (const auto& field : head.fields) size += field.name.size() + field.value.size();
   bytes_ = std::make_unique_for_overwrite<char[]>(size);
-  auto keep = [to = bytes_.get()](std::string_view& text) mutable {
+  auto copy_to_storage = [to = bytes_.get()](std::string_view& text) mutable {
     text = {std::exchange(to, std::copy_n(text.data(), text.size(), to)), text.size()};
   };
-  keep(head_.reason);
-  keep(head_.upgrade);
+  copy_to_storage(head_.reason);
+  copy_to_storage(head_.upgrade);
   for (auto& field : head_.fields) {
-    keep(field.name);
-    keep(field.value);
+    copy_to_storage(field.name);
+    copy_to_storage(field.value);
   }
 }
 
@@ -268,7 +274,7 @@ std::string_view version_of(const http::RequestHead& head) noexcept {
   out.clear();
   out.append(digits.data(), static_cast<std::size_t>(end - digits.data()));
   out.append(" ").append(version).append(" ").append(metadata.from).append(" ");
-  out.append(metadata.client.empty() ? nobody : metadata.client).append(" ").append(metadata.request_id);
+  out.append(metadata.client.empty() ? no_client : metadata.client).append(" ").append(metadata.request_id);
 }
 
 void Metadata::clear() {
@@ -337,10 +343,11 @@ void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, 
   std::string_view version;
   metadata.repeatable = http::is_idempotent(head.method);
   std::optional<Millis> grpc_timeout;
-  const bool nominated = std::any_of(head.fields.begin(), head.fields.end(), [](const http::Field& field) {
-    return field.known == http::Name::connection && lists_custom_header(field.value);
-  });
-  if (nominated) http::remove_hop_by_hop(head.fields, kept);
+  const bool connection_lists_headers =
+      std::any_of(head.fields.begin(), head.fields.end(), [](const http::Field& field) {
+        return field.known == http::Name::connection && lists_custom_header(field.value);
+      });
+  if (connection_lists_headers) http::remove_hop_by_hop(head.fields, routing_key_header);
   std::erase_if(head.fields, [&](const http::Field& field) {
     const auto [name, value, known] = field;
     switch (known) {
@@ -366,9 +373,9 @@ void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, 
         metadata.via += value;
         return true;
       case http::Name::max_forwards:
-        return !from_peer && head.method == "OPTIONS" && take_max_forwards(value, metadata);
+        return !from_peer && head.method == "OPTIONS" && decrement_max_forwards(value, metadata);
       case http::Name::ringside_passport:
-        if (from_peer) version = read_metadata(value, metadata);
+        if (from_peer) version = parse_passport(value, metadata);
         return true;
       case http::Name::ringside_state_ttl:
         if (from_peer || overrides != nullptr) metadata.state_ttl = value;
@@ -379,8 +386,8 @@ void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, 
       case http::Name::ringside:
         // All of these are ignored on listen.ingress, where a client could use them to join another request's
         // transaction.
-        if (from_peer ? take_from_entry(name, value, metadata)
-                      : overrides == nullptr || take_override(name, value, *overrides))
+        if (from_peer ? parse_entry_node_header(name, value, metadata)
+                      : overrides == nullptr || parse_override_header(name, value, *overrides))
           return true;
         if (http::equals_ignore_case(name, "ringside-call-chain"))
           metadata.callers = value;
@@ -399,10 +406,10 @@ void take_metadata(http::RequestHead& head, bool from_peer, Metadata& metadata, 
     metadata.timeout = std::min(*grpc_timeout, Millis(limits::timeout_max));
 }
 
-void fit_head(http::RequestHead& head, std::size_t own) {
+void fit_head(http::RequestHead& head, std::size_t client_field_count) {
   // The margin is for uWSGI, whose 4 KiB limit also counts its own variables and a prefix on each header
   // name.
-  constexpr std::size_t margin = 320, most_of_ours = 1024;
+  constexpr std::size_t margin = 320, added_bytes_max = 1024;
   constexpr std::size_t fields_max = 100 - 3;  // leaves room for Host, the framing and Connection
   constexpr std::array<std::string_view, 6> dispensable = {"Ringside-Hops",    "Ringside-From",
                                                            "Ringside-Owner",   "Ringside-Deadline",
@@ -410,56 +417,59 @@ void fit_head(http::RequestHead& head, std::size_t own) {
   const auto bytes = [](const http::Field& field) { return field.name.size() + field.value.size() + 4; };
   auto& fields = head.fields;
   std::size_t size = head.method.size() + head.target.size() + head.authority.size() + 24;
-  for (std::size_t i = 0; i < own; ++i) size += bytes(fields[i]);
+  for (std::size_t i = 0; i < client_field_count; ++i) size += bytes(fields[i]);
   const auto limit = std::ranges::lower_bound(usual_head_limits, size);
-  const std::size_t room = limit == usual_head_limits.end() ? most_of_ours : *limit - size;
-  if (room >= margin + most_of_ours && fields.size() <= fields_max) return;
-  std::size_t ours = margin;
-  for (std::size_t i = own; i < fields.size(); ++i) ours += bytes(fields[i]);
+  const std::size_t room = limit == usual_head_limits.end() ? added_bytes_max : *limit - size;
+  if (room >= margin + added_bytes_max && fields.size() <= fields_max) return;
+  std::size_t added_bytes = margin;
+  for (std::size_t i = client_field_count; i < fields.size(); ++i) added_bytes += bytes(fields[i]);
   for (const auto name : dispensable) {
-    if ((limit == usual_head_limits.end() || ours <= room) && fields.size() <= fields_max) return;
-    const auto found = std::find_if(fields.begin() + static_cast<std::ptrdiff_t>(own), fields.end(),
-                                    [name](const http::Field& field) { return field.name == name; });
+    if ((limit == usual_head_limits.end() || added_bytes <= room) && fields.size() <= fields_max) return;
+    const auto found =
+        std::find_if(fields.begin() + static_cast<std::ptrdiff_t>(client_field_count), fields.end(),
+                     [name](const http::Field& field) { return field.name == name; });
     if (found == fields.end()) continue;
-    ours -= bytes(*found);
+    added_bytes -= bytes(*found);
     fields.erase(found);
   }
 }
 
 [[gnu::flatten]] ResponseMetadata take_reply(http::ResponseHead& head,
-                                             std::span<const ResponseField* const> of_features) {
-  ResponseMetadata notes;
-  bool nominated = false;
+                                             std::span<const ResponseField* const> feature_headers) {
+  ResponseMetadata found_metadata;
+  bool connection_lists_headers = false;
   std::erase_if(head.fields, [&](const http::Field& field) {
     const auto [name, value, known] = field;
     switch (known) {
-      case http::Name::connection: nominated = nominated || lists_custom_header(value); return !nominated;
-      case http::Name::content_type: notes.content_type = value; return false;
-      case http::Name::x_request_id: notes.has_request_id = true; return false;
-      case http::Name::ringside_served_by: notes.served_by = value; return true;
+      case http::Name::connection:
+        connection_lists_headers = connection_lists_headers || lists_custom_header(value);
+        return !connection_lists_headers;
+      case http::Name::content_type: found_metadata.content_type = value; return false;
+      case http::Name::x_request_id: found_metadata.has_request_id = true; return false;
+      case http::Name::ringside_served_by: found_metadata.served_by = value; return true;
       case http::Name::ringside_effects:
-        notes.has_effects = lists_effects(field) || notes.has_effects;
+        found_metadata.has_effects = lists_effects(field) || found_metadata.has_effects;
         return true;
-      case http::Name::ringside_hops: notes.hops = value; return true;
-      case http::Name::ringside_error: notes.error = value; return true;
-      case http::Name::ringside_executed: notes.executed = value; return true;
+      case http::Name::ringside_hops: found_metadata.hops = value; return true;
+      case http::Name::ringside_error: found_metadata.error = value; return true;
+      case http::Name::ringside_executed: found_metadata.executed = value; return true;
       case http::Name::ringside:
-        if (http::equals_ignore_case(name, "ringside-repeat")) notes.repeat = value;
-        if (http::equals_ignore_case(name, "ringside-load")) notes.load = value;
-        if (http::equals_ignore_case(name, "ringside-pinned-to")) notes.holder = value;
-        for (const ResponseField* each : of_features)
+        if (http::equals_ignore_case(name, "ringside-repeat")) found_metadata.repeat = value;
+        if (http::equals_ignore_case(name, "ringside-load")) found_metadata.load = value;
+        if (http::equals_ignore_case(name, "ringside-pinned-to")) found_metadata.holder = value;
+        for (const ResponseField* each : feature_headers)
           if (http::equals_ignore_case(name, each->name)) {
-            std::erase_if(notes.feature_fields,
-                          [each](const http::Field& had) { return had.name == each->name; });
-            notes.feature_fields.push_back({each->name, value, known});
+            std::erase_if(found_metadata.feature_fields,
+                          [each](const http::Field& earlier) { return earlier.name == each->name; });
+            found_metadata.feature_fields.push_back({each->name, value, known});
           }
-        if (http::equals_ignore_case(name, "ringside-state-unchecked")) notes.is_unchecked = true;
+        if (http::equals_ignore_case(name, "ringside-state-unchecked")) found_metadata.is_unchecked = true;
         return true;
       default: return http::is_hop_by_hop(known) || http::is_ringside(known);
     }
   });
-  if (nominated) http::remove_hop_by_hop(head.fields);
-  return notes;
+  if (connection_lists_headers) http::remove_hop_by_hop(head.fields);
+  return found_metadata;
 }
 
 http::Trailers without_own_fields(http::Trailers trailers) {
@@ -498,11 +508,11 @@ bool ends_here(const http::RequestHead& head) {
 void append_forwarded(http::RequestHead& head, const Client& client, ForwardedStore& store) {
   if (client.forwarded != config::ForwardedFields::append) return;
   auto& fields = head.fields;
-  take_and_join(head, for_field, store.addresses);
+  remove_and_join(head, x_forwarded_for_header, store.addresses);
   (store.addresses += store.addresses.empty() ? "" : ", ") += client.address;
   fields.push_back({"X-Forwarded-For", store.addresses, http::Name::x_forwarded});
-  if (take_and_join(head, elements_field, store.elements)) {
-    add_element(store.elements, client.address, client.secured);
+  if (remove_and_join(head, forwarded_header, store.elements)) {
+    append_forwarded_element(store.elements, client.address, client.secured);
     fields.push_back({"Forwarded", store.elements});
   }
   if (!http::find(fields, "x-forwarded-proto"))
@@ -529,7 +539,7 @@ bool is_forwarded_from_tls(const http::RequestHead& head) {
            http::equals_ignore_case(pair, R"(proto="https")");
   };
   return http::equals_ignore_case(first_of("x-forwarded-proto"), "https") ||
-         std::ranges::any_of(split(first_of(elements_field), ';'), says_tls);
+         std::ranges::any_of(split(first_of(forwarded_header), ';'), says_tls);
 }
 
 std::optional<trace::SpanContext> caller_span(const http::RequestHead& head) {

@@ -145,11 +145,12 @@ inline constexpr std::array<std::size_t, 3> usual_head_limits = {4096, 8192, 163
 
 // Removes informational headers from a request for the app if its headers are too large. Many apps allow only
 // 4, 8 or 16 KiB and 100 headers, and ringside's own headers must not push a request over such a limit. The
-// first `own` headers are the client's. They are always kept, as are the headers that an app relies on (the
-// key, Ringside-Owner-Since and the client's identity).
-void fit_head(http::RequestHead&, std::size_t own);
+// first `client_field_count` headers are the client's. They are always kept, as are the headers that an app
+// relies on (the key, Ringside-Owner-Since and the client's identity).
+void fit_head(http::RequestHead&, std::size_t client_field_count);
 
-// Whether this is a Ringside-Effects header with at least one effect. An empty list needs no turn, so that a
+// Whether this is a Ringside-Effects header with at least one effect (an action that the app asks
+// ringside to commit with the turn). An empty list needs no turn, so that a
 // middleware can add the header to every response.
 [[nodiscard]] inline bool lists_effects(const http::Field& field) {
   return field.known == http::Name::ringside_effects && field.value != "[]" && field.value != "null" &&
@@ -218,7 +219,7 @@ class OwnedResponseHead {
 
 // Like take_metadata(), but for a response. Fills ResponseMetadata, and removes the hop-by-hop and all
 // Ringside-* headers.
-ResponseMetadata take_reply(http::ResponseHead&, std::span<const ResponseField* const> of_features = {});
+ResponseMetadata take_reply(http::ResponseHead&, std::span<const ResponseField* const> feature_headers = {});
 [[nodiscard]] http::Trailers without_own_fields(http::Trailers);  // without Ringside-*
 
 // Whether this node is the final recipient of an OPTIONS request (Max-Forwards: 0, RFC 9110 7.6.2). The whole

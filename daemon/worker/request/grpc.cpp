@@ -9,7 +9,7 @@ namespace ringside::worker {
 namespace {
 
 // Clients retry UNAVAILABLE automatically, so it is used only for requests that certainly reached no app.
-GrpcStatus status_of(api::Code code) {
+GrpcStatus grpc_status_for(api::Code code) {
   switch (code) {
     case api::Code::bad_request:
     case api::Code::bad_key:
@@ -164,7 +164,8 @@ api::Response render_for_grpc(const api::Problem& problem) {
   const std::string message = "ringside: " + std::string(row.name) + ": " +
                               (problem.detail.empty() ? std::string(row.title) : problem.detail) + ". " +
                               std::string(problem.remedy.empty() ? row.remedy : problem.remedy);
-  const GrpcStatus status = problem.status == 408 ? GrpcStatus::deadline_exceeded : status_of(problem.code);
+  const GrpcStatus status =
+      problem.status == 408 ? GrpcStatus::deadline_exceeded : grpc_status_for(problem.code);
   response.headers.emplace_back("grpc-status", std::to_string(static_cast<int>(status)));
   response.headers.emplace_back("grpc-message", encode_grpc_message(message));
   return response;

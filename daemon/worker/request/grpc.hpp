@@ -46,6 +46,7 @@ inline constexpr std::string_view empty_grpc_message{"\0\0\0\0\0", 5};
 [[nodiscard]] bool calls_grpc_method(const http::RequestHead&) noexcept;
 [[nodiscard]] std::optional<Millis> parse_grpc_timeout(std::string_view) noexcept;
 [[nodiscard]] std::string encode_grpc_message(std::string_view);  // for the grpc-message header
+// Renders an error as a trailers-only gRPC response.
 [[nodiscard]] api::Response render_for_grpc(const api::Problem&);
 
 }  // namespace ringside::worker

@@ -23,10 +23,11 @@ bool is_handshake(const http::RequestHead& head) {
   return head.method == "GET" && (asks_for_websocket(head) || http::accepts_event_stream(head.fields));
 }
 
-api::Response accepting_response(const http::RequestHead& open, const http::ResponseHead& of_app) {
-  const auto nonce = http::find(open.fields, nonce_field);
+api::Response accepting_response(const http::RequestHead& client_handshake,
+                                 const http::ResponseHead& app_response) {
+  const auto nonce = http::find(client_handshake.fields, nonce_field);
   api::Response response{.status = nonce ? 101 : 200};
-  for (const http::Field& field : of_app.fields)
+  for (const http::Field& field : app_response.fields)
     if (!is_one_of(field.name, {"content-type", "content-encoding", "etag", "last-modified", "cache-control",
                                 "sec-websocket-accept", "sec-websocket-extensions"}))
       response.headers.emplace_back(field.name, field.value);

@@ -17,8 +17,8 @@ inline constexpr std::string_view nonce_field = "sec-websocket-key";
 
 // Builds the response that accepts the client's handshake. It includes the app's headers, except those that
 // describe the app's response body.
-[[nodiscard]] api::Response accepting_response(const http::RequestHead& open,
-                                               const http::ResponseHead& of_app);
+[[nodiscard]] api::Response accepting_response(const http::RequestHead& client_handshake,
+                                               const http::ResponseHead& app_response);
 
 // Whether `word` is in `words`, ignoring case.
 [[nodiscard]] bool is_one_of(std::string_view word, std::initializer_list<std::string_view> words);

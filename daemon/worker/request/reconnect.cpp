@@ -9,10 +9,10 @@ namespace ringside::worker {
 
 // Clients that read events with fetch() can see the status and act on it, so they get the real error. They
 // are told apart by `Cache-Control: no-cache`, which only an EventSource sends by default.
-Reconnects reconnects(const http::RequestHead& head, bool is_held) {
+Reconnects reconnects(const http::RequestHead& head, bool is_socket_route) {
   if (head.method != "GET") return Reconnects::no;
   const bool has_nonce = http::find(head.fields, "sec-websocket-key").has_value();
-  if (is_held) return has_nonce ? Reconnects::websocket : Reconnects::event_source;
+  if (is_socket_route) return has_nonce ? Reconnects::websocket : Reconnects::event_source;
   if (asks_for_websocket(head)) return has_nonce ? Reconnects::websocket : Reconnects::no;
   return is_handshake(head) && http::find(head.fields, "cache-control") == "no-cache"
              ? Reconnects::event_source

@@ -11,16 +11,18 @@
 
 namespace ringside::worker {
 
+// The kind of client that can be asked to reconnect, if any.
 enum class Reconnects : std::uint8_t { no, websocket, event_source };
 
-// Works out the kind of client from its request. `is_held` means that the request is a valid handshake on a
-// route with `socket: true`, or the request that ringside builds from one to ask the app whether to accept
-// it.
-[[nodiscard]] Reconnects reconnects(const http::RequestHead&, bool is_held);
+// Works out the kind of client from its request. `is_socket_route` means that the request is a valid
+// handshake on a route with `socket: true`, or the request that ringside builds from one to ask the app
+// whether to accept it.
+[[nodiscard]] Reconnects reconnects(const http::RequestHead&, bool is_socket_route);
 
 // Whether the same request may succeed if it is retried shortly. Only ringside's own errors have a code.
 [[nodiscard]] bool is_transient(int status, std::optional<api::Code>);
 
+// The transient error that the client would otherwise get.
 struct Refusal {
   int status;
   std::optional<api::Code> code{};

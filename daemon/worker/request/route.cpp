@@ -28,7 +28,7 @@ void refuse(Route& out, api::Code code, std::string detail) {
 }
 
 // Routes by out.key, which must already be decoded. Refuses the request if the key is invalid.
-void check_key(Route& out) {
+void route_by_decoded_key(Route& out) {
   out.kind = Route::Kind::key;
   if (auto fault = routes::key_validation_error(out.key); !fault.empty())
     refuse(out, api::Code::bad_key, std::move(fault));
@@ -48,12 +48,12 @@ std::string_view take_segment(std::string_view& rest) {
   return segment;
 }
 
-bool names_nothing(std::string_view rest) {
+bool has_no_segment(std::string_view rest) {
   return rest.empty() || rest == "/" || rest.starts_with('?') || rest.starts_with("/?");
 }
 
-void set_key(std::string_view encoded, Route& out) {
-  if (http::percent_decode(encoded, out.key)) return check_key(out);
+void route_by_encoded_key(std::string_view encoded, Route& out) {
+  if (http::percent_decode(encoded, out.key)) return route_by_decoded_key(out);
   refuse(out, api::Code::bad_key,
          "the key '" + std::string(encoded) + "' has a % that is not followed by two hex digits");
 }
@@ -62,28 +62,28 @@ void refuse_missing_key(std::string_view prefix, std::string_view usage, Route& 
   refuse(out, api::Code::missing_key, "the path has no key: " + std::string(prefix).append(usage));
 }
 
-void by_route(std::string_view target, Route& out) {
+void route_by_key_in_path(std::string_view target, Route& out) {
   auto rest = target.substr(route_prefix.size());
-  if (names_nothing(rest)) return refuse_missing_key(route_prefix, "/{key}/{path}", out);
+  if (has_no_segment(rest)) return refuse_missing_key(route_prefix, "/{key}/{path}", out);
   if (!rest.starts_with('/')) return;  // e.g. /v1/routes, which is left to the API
-  set_key(take_segment(rest), out);
+  route_by_encoded_key(take_segment(rest), out);
   set_app_target(target, rest, out);
 }
 
 // `rest` is empty, or has the form /{key}, ?key= or both. A call without a key lists all keys.
-void by_optional_key(std::string_view rest, Route& out) {
+void route_by_optional_key(std::string_view rest, Route& out) {
   std::string_view text = take_until(rest, '?');
   take_prefix(text, "/");
   const auto query = api::Query::parse(rest);
   if (!query) return refuse(out, api::Code::bad_request, query.error());
-  if (!text.empty()) return set_key(text, out);
+  if (!text.empty()) return route_by_encoded_key(text, out);
   if (const auto key = query->get("key")) {
     out.key = *key;
-    check_key(out);
+    route_by_decoded_key(out);
   }
 }
 
-void by_endpoint(std::string_view target, const Endpoint& endpoint, Route& out) {
+void route_to_endpoint(std::string_view target, const Endpoint& endpoint, Route& out) {
   out.endpoint = &endpoint;
   out.target = target;
   out.kind = Route::Kind::local;
@@ -92,16 +92,17 @@ void by_endpoint(std::string_view target, const Endpoint& endpoint, Route& out) 
     case Endpoint::Paths::exact:
     case Endpoint::Paths::subtree: return;
     case Endpoint::Paths::exact_or_key:
-    case Endpoint::Paths::key_rest: return by_optional_key(rest, out);
+    case Endpoint::Paths::key_rest: return route_by_optional_key(rest, out);
     case Endpoint::Paths::key_segment:
-      if (names_nothing(rest)) return refuse_missing_key(endpoint.path, endpoint.usage, out);
-      return set_key(endpoint.key_in != nullptr ? endpoint.key_in(target) : take_segment(rest), out);
+      if (has_no_segment(rest)) return refuse_missing_key(endpoint.path, endpoint.usage, out);
+      return route_by_encoded_key(endpoint.key_in != nullptr ? endpoint.key_in(target) : take_segment(rest),
+                                  out);
   }
 }
 
-void by_node(std::string_view target, Route& out) {
+void route_to_named_node(std::string_view target, Route& out) {
   auto rest = target.substr(nodes_prefix.size());
-  if (names_nothing(rest) || rest.starts_with("//"))
+  if (has_no_segment(rest) || rest.starts_with("//"))
     return refuse(out, api::Code::unknown_node, "the path has no node name; use /v1/nodes/{name}/{path}");
   if (!rest.starts_with('/')) return;
   const auto segment = take_segment(rest);
@@ -112,7 +113,7 @@ void by_node(std::string_view target, Route& out) {
   set_app_target(target, rest, out);
 }
 
-void start_over(Route& out) {
+void reset_route(Route& out) {
   out.kind = Route::Kind::api;
   out.key.clear();
   out.node.clear();
@@ -165,7 +166,7 @@ bool is_loopback(std::string_view host) {
 
 // Whether `host` is an IP address. Such a Host is safe, because DNS rebinding needs a name. Returns false for
 // 0.0.0.0 and [::], which only attackers use.
-bool is_address(std::string_view host) {
+bool is_ip_address(std::string_view host) {
   static const Network all = *Network::parse("0.0.0.0/0");
   if (host.starts_with('[')) return host != "[::]";
   return host != "0.0.0.0" && in_network(all, host);
@@ -203,57 +204,57 @@ bool is_other_site(std::string_view fetch_site) {
 }  // namespace
 
 WebGuard::WebGuard(const config::Config& config, const Address& listener, const std::string& advertised)
-    : scheme_(listener.tls ? "https://" : "http://"), origins_(config.security.api_origins) {
+    : scheme_(listener.tls ? "https://" : "http://"), allowed_origins_(config.security.api_origins) {
   if (listener.is_unix()) {
-    any_host_ = true;  // browsers cannot connect to unix sockets
+    allows_any_host_ = true;  // browsers cannot connect to unix sockets
     return;
   }
   port_ = std::to_string(listener.port);
-  any_address_ = listener.is_wildcard();  // any IP address may lead here, directly or through NAT
-  add_name("127.0.0.1");                  // added first, because it is the most frequent Host
-  add_name("localhost");
-  add_name(config.node.name);
-  add_name(machine_name());
+  allows_any_ip_address_ = listener.is_wildcard();  // any IP address may lead here, directly or through NAT
+  add_host_name("127.0.0.1");                       // added first, because it is the most frequent Host
+  add_host_name("localhost");
+  add_host_name(config.node.name);
+  add_host_name(machine_name());
   for (const auto& text : {advertised, config.advertise})
-    if (const auto address = parse_address(text, 1)) add_name(in_brackets(address->host));
-  if (!listener.is_wildcard()) add_name(in_brackets(listener.host));
+    if (const auto address = parse_address(text, 1)) add_host_name(in_brackets(address->host));
+  if (!listener.is_wildcard()) add_host_name(in_brackets(listener.host));
   for (const auto& known : config.security.api_hosts) {
     if (known == "*") {
-      any_host_ = true;
+      allows_any_host_ = true;
     } else if (routes::host_and_port(known).port.empty()) {
-      add_name(known);
+      add_host_name(known);
     } else {
-      exact_.push_back(known);
+      hosts_with_port_.push_back(known);
     }
   }
 }
 
-void WebGuard::add_name(const std::string& name) {
-  if (!name.empty() && std::ranges::find(names_, name) == names_.end()) names_.push_back(name);
+void WebGuard::add_host_name(const std::string& name) {
+  if (!name.empty() && std::ranges::find(host_names_, name) == host_names_.end()) host_names_.push_back(name);
 }
 
 std::optional<api::Problem> WebGuard::refusal(const http::RequestHead& head, bool is_own_page) const {
-  if (!is_own(head)) return wrong_host(head.authority);
-  bool invited = false, other_site = false, names_source = false;
+  if (!has_own_host(head)) return wrong_host_problem(head.authority);
+  bool has_allowed_origin = false, other_site = false, has_source_header = false;
   for (const auto& [name, value, known] : head.fields) {
     if (known == http::Name::origin) {
-      const bool listed = is_listed(value);
+      const bool listed = is_allowed_origin(value);
       if (!listed && !is_same_origin(value, scheme_, head.authority))
         return api::Problem{.code = api::Code::wrong_origin,
                             .detail = "the Origin '" + std::string(value) +
                                       "' is neither this listener's own nor in security.api_origins"};
-      invited = invited || listed;
-      names_source = true;
+      has_allowed_origin = has_allowed_origin || listed;
+      has_source_header = true;
     } else if (known == http::Name::sec_fetch_site) {
       other_site = other_site || is_other_site(value);
-      names_source = true;
+      has_source_header = true;
     }
   }
   const bool is_link =
       head.method == "GET" && head.target == "/ui";  // other sites may link to /ui, which has no data
-  if (!names_source && !is_link && !gets_fetch_metadata(scheme_, head.authority))
+  if (!has_source_header && !is_link && !gets_fetch_metadata(scheme_, head.authority))
     return check_referer(head, is_own_page);
-  if (!other_site || invited || is_link) return std::nullopt;
+  if (!other_site || has_allowed_origin || is_link) return std::nullopt;
   return api::Problem{.code = api::Code::wrong_origin,
                       .detail =
                           "Sec-Fetch-Site shows that the request comes from a page of another origin, and it "
@@ -268,7 +269,7 @@ std::optional<api::Problem> WebGuard::refusal(const http::RequestHead& head, boo
 std::optional<api::Problem> WebGuard::check_referer(const http::RequestHead& head, bool is_own_page) const {
   if (const auto referer = http::find(head.fields, "referer")) {
     const std::string_view origin = origin_of_url(*referer);
-    if (is_same_origin(origin, scheme_, head.authority) || is_listed(origin)) return std::nullopt;
+    if (is_same_origin(origin, scheme_, head.authority) || is_allowed_origin(origin)) return std::nullopt;
     return api::Problem{.code = api::Code::wrong_origin,
                         .detail = "the Referer's origin '" + std::string(origin) +
                                   "' is neither this listener's own nor in security.api_origins"};
@@ -285,22 +286,22 @@ std::optional<api::Problem> WebGuard::check_referer(const http::RequestHead& hea
 }
 
 // Whether Host names this node. A request without Host (HTTP/1.0) passes, because no browser omits it.
-bool WebGuard::is_own(const http::RequestHead& head) const {
-  if (any_host_ || (head.http10 && head.authority.empty())) return true;
-  const auto asked = routes::host_and_port(head.authority);
-  if ((asked.port.empty() || asked.port == port_) && is_own_name(asked.host)) return true;
-  return std::ranges::any_of(exact_, [&asked](const auto& text) {
+bool WebGuard::has_own_host(const http::RequestHead& head) const {
+  if (allows_any_host_ || (head.http10 && head.authority.empty())) return true;
+  const auto requested = routes::host_and_port(head.authority);
+  if ((requested.port.empty() || requested.port == port_) && is_own_name(requested.host)) return true;
+  return std::ranges::any_of(hosts_with_port_, [&requested](const auto& text) {
     const auto known = routes::host_and_port(text);
-    return asked.port == known.port && routes::is_host(asked.host, known.host);
+    return requested.port == known.port && routes::is_host(requested.host, known.host);
   });
 }
 
 bool WebGuard::is_own_name(std::string_view host) const {
-  return std::ranges::any_of(names_, [&](const auto& name) { return routes::is_host(host, name); }) ||
-         is_loopback(host) || (any_address_ && is_address(host));
+  return std::ranges::any_of(host_names_, [&](const auto& name) { return routes::is_host(host, name); }) ||
+         is_loopback(host) || (allows_any_ip_address_ && is_ip_address(host));
 }
 
-api::Problem WebGuard::wrong_host(std::string_view authority) const {
+api::Problem WebGuard::wrong_host_problem(std::string_view authority) const {
   const std::string shown = "'" + std::string(authority) + "'";
   const std::string remedy = "; if this name is correct, add it to security.api_hosts (--security-api-hosts)";
   std::string detail;
@@ -313,22 +314,22 @@ api::Problem WebGuard::wrong_host(std::string_view authority) const {
   return {.code = api::Code::wrong_host, .detail = std::move(detail)};
 }
 
-bool WebGuard::is_listed(std::string_view origin) const {
-  return std::ranges::any_of(origins_,
+bool WebGuard::is_allowed_origin(std::string_view origin) const {
+  return std::ranges::any_of(allowed_origins_,
                              [&](const auto& known) { return http::equals_ignore_case(origin, known); });
 }
 
 void api_route(const http::RequestHead& head, const Endpoints& endpoints, Route& out) {
-  start_over(out);
+  reset_route(out);
   switch (routes::header_key(head, out.key)) {
     case routes::Found::no: break;
     case routes::Found::bad: return refuse(out, api::Code::bad_key, out.key);
-    case routes::Found::yes: out.target = head.target; return check_key(out);
+    case routes::Found::yes: out.target = head.target; return route_by_decoded_key(out);
   }
-  if (head.target.starts_with(route_prefix)) return by_route(head.target, out);
-  if (head.target.starts_with(nodes_prefix)) return by_node(head.target, out);
+  if (head.target.starts_with(route_prefix)) return route_by_key_in_path(head.target, out);
+  if (head.target.starts_with(nodes_prefix)) return route_to_named_node(head.target, out);
   if (const Endpoint* endpoint = endpoints.find(head.method, head.target, false))
-    return by_endpoint(head.target, *endpoint, out);
+    return route_to_endpoint(head.target, *endpoint, out);
   if (!head.target.starts_with(local_prefix)) return;
   const auto rest = head.target.substr(local_prefix.size());
   if (!rest.empty() && rest.front() != '/' && rest.front() != '?') return;
@@ -367,7 +368,7 @@ void refuse_replaced_field(const http::RequestHead& head, routes::Decision& deci
 void ingress_route(const http::RequestHead& head, const Client& client, const config::Config& config,
                    const routes::Table& table, Route& out, routes::Body body) {
   using Kind = routes::Decision::Kind;
-  start_over(out);
+  reset_route(out);
   auto& decision = out.decision;
   const std::string address = table.wants_client() ? address_of_client(head, client, config) : std::string();
   routes::decide(head, config.ingress.hosts, table, address, decision, body);
@@ -421,7 +422,7 @@ void ingress_route(const http::RequestHead& head, const Client& client, const co
 }
 
 void telemetry_route(const http::RequestHead& head, Route& out) {
-  start_over(out);
+  reset_route(out);
   if (!api::is_telemetry(routes::path_of(head.target)))
     refuse(out, api::Code::not_found, "listen.telemetry only serves the health checks and /metrics");
 }
@@ -439,10 +440,10 @@ void route_of(const http::RequestHead& head, const Client& client, const config:
       head.target.substr(out.endpoint->path.size()).starts_with('/'))
     return void(out.kind = Route::Kind::preflight);
   const auto verdict =
-      client.access != nullptr ? client.access->judge(head, client.caller) : ApiAccess::Verdict{};
+      client.access != nullptr ? client.access->determine_role(head, client.caller) : ApiAccess::Verdict{};
   if (client.guard != nullptr && !verdict.by_token) {
     if (auto problem = client.guard->refusal(head, out.kind == Route::Kind::api || out.endpoint != nullptr)) {
-      start_over(out);
+      reset_route(out);
       out.kind = Route::Kind::refused;
       out.problem = std::move(*problem);
       return;

@@ -39,21 +39,21 @@ class WebGuard {
   [[nodiscard]] std::optional<api::Problem> refusal(const http::RequestHead&, bool is_own_page = false) const;
 
  private:
-  void add_name(const std::string&);
+  void add_host_name(const std::string&);
   // Whether the request's Host names this node.
-  [[nodiscard]] bool is_own(const http::RequestHead&) const;
+  [[nodiscard]] bool has_own_host(const http::RequestHead&) const;
   [[nodiscard]] bool is_own_name(std::string_view host) const;
-  [[nodiscard]] api::Problem wrong_host(std::string_view authority) const;
+  [[nodiscard]] api::Problem wrong_host_problem(std::string_view authority) const;
   [[nodiscard]] std::optional<api::Problem> check_referer(const http::RequestHead&, bool is_own_page) const;
-  [[nodiscard]] bool is_listed(std::string_view origin) const;
+  [[nodiscard]] bool is_allowed_origin(std::string_view origin) const;
 
-  std::string_view scheme_;         // the scheme of the listener's own origin
-  std::string port_;                // the listener's port; empty on a unix socket
-  std::vector<std::string> names_;  // host names accepted with the listener's port or without a port
-  std::vector<std::string> exact_;  // the entries of security.api_hosts that include a port
-  std::vector<std::string> origins_;
-  bool any_host_ = false;
-  bool any_address_ = false;
+  std::string_view scheme_;              // the scheme of the listener's own origin
+  std::string port_;                     // the listener's port; empty on a unix socket
+  std::vector<std::string> host_names_;  // host names accepted with the listener's port or without a port
+  std::vector<std::string> hosts_with_port_;  // the entries of security.api_hosts that include a port
+  std::vector<std::string> allowed_origins_;
+  bool allows_any_host_ = false;
+  bool allows_any_ip_address_ = false;
 };
 
 // The protocols that a request may be upgraded to. Its connection then carries that protocol to the app.
@@ -89,8 +89,8 @@ struct Route {
 
   // --- for a feature that starts a request in place of the client's (ClientRequest::forward())
   http::Field feature_field{};             // a Ringside-* header for a feature; its name must be a literal
-  std::optional<routes::TurnMode> turn{};  // overrides that of `matched`
-  std::optional<Millis> timeout{};         // likewise
+  std::optional<routes::TurnMode> turn{};  // overrides how `matched` lets requests share the key
+  std::optional<Millis> timeout{};         // overrides the timeout of `matched`
 };
 
 // The routing functions below overwrite `out` and reuse its memory, because they run for every request.

@@ -18,14 +18,14 @@
 namespace ringside::worker {
 namespace {
 
-constexpr int too_many_status = 429;
+constexpr int too_many_requests_status = 429;
 
 ringpop::Rejection rejection_of(std::string_view body) {
   auto decoded = ringpop::decode_response({}, true, body);
   return decoded ? std::get<ringpop::Rejection>(std::move(*decoded)) : ringpop::Rejection{};
 }
 
-constexpr std::uint8_t ok = 0;
+constexpr std::uint8_t tchannel_ok = 0;
 
 }  // namespace
 
@@ -35,14 +35,14 @@ void RingpopClientStream::send_body(std::string_view data) {
   if (exceeds_limit_ || exchange() == nullptr) return;
   if (body_.size() + data.size() > limits::proxy_body_bytes) {
     exceeds_limit_ = true;
-    return calls_.post_to_stream(id_, [](RingpopClientStream& stream) {
-      stream.done().answer({api::Code::body_too_large, "a request body for a ringpop-node is limited to " +
-                                                           std::to_string(limits::proxy_body_bytes) +
-                                                           " bytes"});
+    return client_.post_to_stream(id_, [](RingpopClientStream& stream) {
+      stream.end_attempt().answer(
+          {api::Code::body_too_large, "a request body for a ringpop-node is limited to " +
+                                          std::to_string(limits::proxy_body_bytes) + " bytes"});
     });
   }
-  buffered_ += data.size();
-  calls_.buffered_bytes_ += data.size();
+  counted_bytes_ += data.size();
+  client_.buffered_bytes_ += data.size();
   body_.append(data);
 }
 
@@ -59,47 +59,49 @@ void RingpopClientStream::post_call() {
   for (const auto& field : from.fields) head.fields.emplace_back(field.name, field.value);
   if (from.framing.kind != http::BodyKind::none)
     head.fields.emplace_back("content-length", std::to_string(body_.size()));
-  head.checksum = calls_.context_.view->ring->checksum();
+  head.checksum = client_.context_.view->ring->checksum();
   if (is_utf8(exchange()->request().key)) head.keys.push_back(exchange()->request().key);
-  calls_.context_.metrics.proxy_egress.add();
-  auto post_back = [&io = calls_.context_.io, &calls = calls_, id = id_](net::CallResult result) {
-    boost::asio::post(io, [&calls, id, result = std::move(result)]() mutable {
-      const auto found = calls.open_.find(id);
-      if (found != calls.open_.end()) found->second->take_answer(std::move(result));
+  client_.context_.metrics.proxy_egress.add();
+  auto post_back = [&io = client_.context_.io, &client = client_, id = id_](net::CallResult result) {
+    boost::asio::post(io, [&client, id, result = std::move(result)]() mutable {
+      const auto found = client.in_flight_.find(id);
+      if (found != client.in_flight_.end()) found->second->on_call_result(std::move(result));
     });
   };
-  calls_.context_.control->proxy({.address = address_,
-                                  .head = ringpop::encode(head),
-                                  .body = std::move(body_),
-                                  .deadline = exchange()->forwarding().deadline(),
-                                  .done = post_back});
+  client_.context_.control->proxy({.address = address_,
+                                   .head = ringpop::encode(head),
+                                   .body = std::move(body_),
+                                   .deadline = exchange()->forwarding().deadline(),
+                                   .done = post_back});
 }
 
-void RingpopClientStream::take_answer(net::CallResult result) {
-  auto& metrics = calls_.context_.metrics;
+void RingpopClientStream::on_call_result(net::CallResult result) {
+  auto& metrics = client_.context_.metrics;
   if (result && result->code == 0) {
     metrics.proxy_send_success.add();
-    return take_reply(std::move(*result));
+    return relay_response(std::move(*result));
   }
   metrics.proxy_send_error.add();
   using forward::Outcome;
   if (!result)
-    return done().failed(result.error().maybe_executed ? Outcome::maybe_executed : Outcome::not_executed,
-                         result.error().message);
+    return end_attempt().failed(
+        result.error().maybe_executed ? Outcome::maybe_executed : Outcome::not_executed,
+        result.error().message);
   // The response has TChannel code 1: the peer's own checks refused the request, or its app failed.
   const auto rejection = rejection_of(result->arg3);
   const std::string why = rejection.message.empty() ? "it responded with an error" : rejection.message;
-  const bool differs = rejection.type == ringpop::invalid_checksum || rejection.type == ringpop::invalid_key;
-  done().failed(differs ? Outcome::ring_differs : Outcome::maybe_executed, why);
+  const bool has_other_ring =
+      rejection.type == ringpop::invalid_checksum || rejection.type == ringpop::invalid_key;
+  end_attempt().failed(has_other_ring ? Outcome::ring_differs : Outcome::maybe_executed, why);
 }
 
-void RingpopClientStream::take_reply(tchannel::CallResponse&& answer) {
+void RingpopClientStream::relay_response(tchannel::CallResponse&& answer) {
   auto decoded = ringpop::decode_proxy_response(answer.arg2);
   if (!decoded)
-    return done().answer({api::Code::app_error, "the ringpop-node's response has malformed headers"});
-  const bool refusal = decoded->status == too_many_status && decoded->fields.empty();
+    return end_attempt().answer({api::Code::app_error, "the ringpop-node's response has malformed headers"});
+  const bool refusal = decoded->status == too_many_requests_status && decoded->fields.empty();
   if (refusal && rejection_of(answer.arg3).type == ringpop::too_many_requests)
-    return done().answer(
+    return end_attempt().answer(
         {api::Code::overloaded, "the owner, a ringpop-node, has too many requests in flight"});
   reply_ = std::move(*decoded);
   reply_body_ = std::move(answer.arg3);
@@ -116,28 +118,29 @@ void RingpopClientStream::take_reply(tchannel::CallResponse&& answer) {
     head.framing = {http::BodyKind::length, reply_body_.size()};
   }
   const bool end = head.framing.kind == http::BodyKind::none || reply_body_.empty();
-  if (end) return done().reply(head, true);
-  replying_ = true;
+  if (end) return end_attempt().reply(head, true);
+  response_began_ = true;
   exchange()->reply(head, false);
   more_reply();
 }
 
 void RingpopClientStream::more_reply() {
-  while (exchange() != nullptr && replying_) {
-    const std::string_view piece = std::string_view(reply_body_).substr(given_, exchange()->reply_room());
+  while (exchange() != nullptr && response_began_) {
+    const std::string_view piece =
+        std::string_view(reply_body_).substr(relayed_bytes_, exchange()->reply_room());
     if (piece.empty()) return;
-    given_ += piece.size();
+    relayed_bytes_ += piece.size();
     exchange()->reply_body(piece);
-    if (exchange() != nullptr && given_ == reply_body_.size()) done().reply_end({});
+    if (exchange() != nullptr && relayed_bytes_ == reply_body_.size()) end_attempt().reply_end({});
   }
 }
 
 void RingpopClientStream::cancel() {
-  calls_.discard(*this);
+  client_.discard(*this);
 }
 
-HttpExchange& RingpopClientStream::done() {
-  calls_.discard(*this);
+HttpExchange& RingpopClientStream::end_attempt() {
+  client_.discard(*this);
   return detach();
 }
 
@@ -145,12 +148,12 @@ HttpExchange& RingpopClientStream::done() {
 
 void RingpopClient::start(HttpExchange& exchange, std::string_view address, bool end) {
   const std::uint64_t id = next_id_++;
-  auto& stream = open_[id];
+  auto& stream = in_flight_[id];
   stream = std::make_unique<RingpopClientStream>(*this, id, exchange, std::string(address));
   if (buffered_bytes_ > limits::proxy_buffered_bytes) {
     stream->exceeds_limit_ = true;
     post_to_stream(id, [](RingpopClientStream& refused) {
-      refused.done().answer(
+      refused.end_attempt().answer(
           {api::Code::overloaded, "too many bodies are buffered for members that run ringpop-node"});
     });
   } else if (end) {
@@ -162,33 +165,34 @@ void RingpopClient::start(HttpExchange& exchange, std::string_view address, bool
 
 void RingpopClient::on_view() {
   std::vector<std::uint64_t> dead;  // collected first: a failing call may start another
-  for (const auto& [id, stream] : open_) {
-    if (stream->replying_) continue;  // this call's response has already arrived
+  for (const auto& [id, stream] : in_flight_) {
+    if (stream->response_began_) continue;  // this call's response has already arrived
     const api::MemberView* member = api::member_at(*context_.view, stream->address_);
     if (member == nullptr || member->status == ringpop::Status::faulty ||
         member->status == ringpop::Status::tombstone)
       dead.push_back(id);
   }
   for (const std::uint64_t id : dead) {
-    const auto found = open_.find(id);
-    if (found != open_.end() && found->second->exchange() != nullptr)
-      found->second->done().failed(forward::Outcome::maybe_executed, "the cluster has declared it faulty");
+    const auto found = in_flight_.find(id);
+    if (found != in_flight_.end() && found->second->exchange() != nullptr)
+      found->second->end_attempt().failed(forward::Outcome::maybe_executed,
+                                          "the cluster has declared it faulty");
   }
 }
 
-void RingpopClient::post_to_stream(std::uint64_t id, void (*what)(RingpopClientStream&)) {
-  boost::asio::post(context_.io, [this, id, what] {
-    const auto found = open_.find(id);
-    if (found != open_.end()) what(*found->second);
+void RingpopClient::post_to_stream(std::uint64_t id, void (*action)(RingpopClientStream&)) {
+  boost::asio::post(context_.io, [this, id, action] {
+    const auto found = in_flight_.find(id);
+    if (found != in_flight_.end()) action(*found->second);
   });
 }
 
 void RingpopClient::discard(RingpopClientStream& stream) {
-  const auto found = open_.find(stream.id_);
-  if (found == open_.end()) return;
-  buffered_bytes_ -= stream.buffered_;
+  const auto found = in_flight_.find(stream.id_);
+  if (found == in_flight_.end()) return;
+  buffered_bytes_ -= stream.counted_bytes_;
   context_.batch.delete_later(std::move(found->second), nullptr);
-  open_.erase(found);
+  in_flight_.erase(found);
 }
 
 RingpopServerRequest::RingpopServerRequest(RingpopServer& server, std::uint64_t id,
@@ -199,7 +203,7 @@ RingpopServerRequest::RingpopServerRequest(RingpopServer& server, std::uint64_t 
       timer_(server.context_.timers,
              [this] {
                exchange_.leave();
-               fail_executed("the response did not finish within the call's ttl");
+               fail_without_retry("the response did not finish within the call's ttl");
              }),
       exchange_(server.context_, *this) {}
 
@@ -229,11 +233,11 @@ void RingpopServerRequest::start() {
 
 void RingpopServerRequest::send_reply(const http::ResponseHead& head, bool end) {
   reply_.status = head.status;
-  refused_ = http::find(head.fields, http::Name::ringside_error).value_or("");
+  ringside_error_ = http::find(head.fields, http::Name::ringside_error).value_or("");
   for (const auto& field : head.fields) reply_.fields.emplace_back(field.name, field.value);
-  const bool announced = head.framing.kind == http::BodyKind::none && request_.head.method == "HEAD" &&
-                         head.framing.length != http::length_unknown;
-  if (announced) reply_.fields.emplace_back("content-length", std::to_string(head.framing.length));
+  const bool has_head_length = head.framing.kind == http::BodyKind::none && request_.head.method == "HEAD" &&
+                               head.framing.length != http::length_unknown;
+  if (has_head_length) reply_.fields.emplace_back("content-length", std::to_string(head.framing.length));
   if (end) send_reply_end({});
 }
 
@@ -245,8 +249,8 @@ void RingpopServerRequest::send_reply_body(std::string_view data) {
   }
   exceeds_limit_ = true;  // leave() is posted, because the exchange must not end inside its own callback
   boost::asio::post(server_.context_.io, [&server = server_, id = id_] {
-    const auto found = server.open_.find(id);
-    if (found == server.open_.end()) return;
+    const auto found = server.in_flight_.find(id);
+    if (found == server.in_flight_.end()) return;
     found->second->exchange_.leave();
     found->second->send_reply_end({});
   });
@@ -254,14 +258,14 @@ void RingpopServerRequest::send_reply_body(std::string_view data) {
 
 void RingpopServerRequest::send_reply_end(const http::Trailers&) {  // /proxy/req has no trailers
   if (exceeds_limit_)
-    return fail_executed("a response to a ringpop-node is limited to " +
-                         std::to_string(limits::proxy_body_bytes) + " bytes");
+    return fail_without_retry("a response to a ringpop-node is limited to " +
+                              std::to_string(limits::proxy_body_bytes) + " bytes");
   // A refusal (TChannel code 1) makes ringpop-node retry the call regardless of its method. So a ringside
   // error is sent as a refusal only if no app can have run the request. Everything else is sent with code
-  // `ok`.
-  const auto* row = refused_.empty() ? nullptr : api::find_row(refused_);
+  // `tchannel_ok`.
+  const auto* row = ringside_error_.empty() ? nullptr : api::find_row(ringside_error_);
   if (row == nullptr || row->executed_maybe)
-    return answer({ok, ringpop::encode(reply_), std::move(reply_body_)});
+    return answer({tchannel_ok, ringpop::encode(reply_), std::move(reply_body_)});
   if (row->code == api::Code::overloaded || row->code == api::Code::key_queue_full)
     return answer(net::proxy_overload("this node has too many requests in flight"));
   answer(net::proxy_refusal("ringside." + std::string(row->name),
@@ -269,13 +273,13 @@ void RingpopServerRequest::send_reply_end(const http::Trailers&) {  // /proxy/re
 }
 
 // Fails a request that the app has received. The error is a normal response, so the caller does not retry.
-void RingpopServerRequest::fail_executed(const std::string& detail) {
+void RingpopServerRequest::fail_without_retry(const std::string& detail) {
   const auto& view = *server_.context_.view;
   const api::Response response =
       api::render({.code = api::Code::app_error, .detail = detail, .owner = view.name});
   ringpop::ProxyResponse head{response.status, {{"content-type", std::string(response.content_type)}}};
   for (const auto& [name, value] : response.headers) head.fields.emplace_back(name, value);
-  answer({ok, ringpop::encode(head), response.body});
+  answer({tchannel_ok, ringpop::encode(head), response.body});
 }
 
 void RingpopServerRequest::answer(net::ProxyResult answer) {
@@ -287,15 +291,15 @@ void RingpopServerRequest::answer(net::ProxyResult answer) {
 
 void RingpopServer::serve(net::ProxiedRequest request) {
   const std::uint64_t id = next_id_++;
-  auto& served = open_[id];
+  auto& served = in_flight_[id];
   served = std::make_unique<RingpopServerRequest>(*this, id, std::move(request));
   served->start();
 }
 
 void RingpopServer::discard(RingpopServerRequest& served) {
-  const auto found = open_.find(served.id_);
+  const auto found = in_flight_.find(served.id_);
   context_.batch.delete_later(std::move(found->second), nullptr);
-  open_.erase(found);
+  in_flight_.erase(found);
   on_idle_();
 }
 

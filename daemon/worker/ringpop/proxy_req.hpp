@@ -27,35 +27,37 @@ class RingpopClient;
 // One attempt to send a request to a ringpop-node.
 class RingpopClientStream final : public Upstream, public net::Deletable {
  public:
-  RingpopClientStream(RingpopClient& calls, std::uint64_t id, HttpExchange& exchange, std::string address)
-      : calls_(calls), id_(id), address_(std::move(address)) {
+  RingpopClientStream(RingpopClient& client, std::uint64_t id, HttpExchange& exchange, std::string address)
+      : client_(client), id_(id), address_(std::move(address)) {
     attach(exchange.attempt());
   }
+  // --- Upstream: called by the exchange
   void send_body(std::string_view) override;
   void send_end(const http::Trailers&) override;
   [[nodiscard]] std::size_t body_backlog() const override { return 0; }  // the body is buffered
-  [[nodiscard]] bool sent() const override { return true; }
-  void more_reply() override;
+  [[nodiscard]] bool sent() const override { return true; }  // the request may have left this process
+  void more_reply() override;                                // the client has room for more of the response
   void cancel() override;
 
  private:
   friend class RingpopClient;
-  void post_call();
-  // Handles the result of the call, and passes a successful one to take_reply().
-  void take_answer(net::CallResult);
-  void take_reply(tchannel::CallResponse&&);
-  HttpExchange& done();  // detaches the exchange; the caller then reports its final event
+  void post_call();  // passes the complete request to the control thread
+  // Handles the result of the call, and passes a successful one to relay_response().
+  void on_call_result(net::CallResult);
+  void relay_response(tchannel::CallResponse&&);
+  HttpExchange& end_attempt();  // detaches the exchange; the caller then reports its final event
 
-  RingpopClient& calls_;
+  RingpopClient& client_;
   std::uint64_t id_;
   std::string address_;
   std::string body_;
-  std::size_t buffered_ = 0;  // request body bytes that this call has added to RingpopClient::buffered_bytes_
+  std::size_t counted_bytes_ =
+      0;  // request body bytes that this call has added to RingpopClient::buffered_bytes_
   bool exceeds_limit_ = false;
-  bool replying_ = false;
+  bool response_began_ = false;
   ringpop::ProxyResponse reply_;
   std::string reply_body_;
-  std::size_t given_ = 0;  // bytes of reply_body_ already given to the exchange
+  std::size_t relayed_bytes_ = 0;  // bytes of reply_body_ already given to the exchange
 };
 
 // Tracks one worker's calls to ringpop-node members.
@@ -70,13 +72,13 @@ class RingpopClient {
 
  private:
   friend class RingpopClientStream;
-  // Runs `what` from the event loop, if the stream `id` still exists by then. It is deferred because an
+  // Runs `action` from the event loop, if the stream `id` still exists by then. It is deferred because an
   // HttpExchange must not receive its response while it is calling send_body().
-  void post_to_stream(std::uint64_t id, void (*what)(RingpopClientStream&));
+  void post_to_stream(std::uint64_t id, void (*action)(RingpopClientStream&));
   void discard(RingpopClientStream&);
 
   Context& context_;
-  std::unordered_map<std::uint64_t, std::unique_ptr<RingpopClientStream>> open_;
+  std::unordered_map<std::uint64_t, std::unique_ptr<RingpopClientStream>> in_flight_;
   std::uint64_t next_id_ = 1;
   std::size_t buffered_bytes_ = 0;  // total size of the request bodies that wait for a response
 };
@@ -93,21 +95,23 @@ class RingpopServerRequest final : public Downstream, public net::Deletable {
   void send_reply(const http::ResponseHead&, bool end) override;
   void send_reply_body(std::string_view) override;
   void send_reply_end(const http::Trailers&) override;
-  void abort_reply() override { fail_executed("the app's response was cut off"); }
-  void more_body() override { exchange_.send_body(unsent_); }
+  void abort_reply() override { fail_without_retry("the app's response was cut off"); }
+  // The exchange has room for more of the request body.
+  void more_body() override { exchange_.send_body(unsent_body_); }
 
  private:
   friend class RingpopServer;
-  void answer(net::ProxyResult);
-  void fail_executed(const std::string& detail);
+  void answer(net::ProxyResult);  // sends the call's result once, and discards this object
+  void fail_without_retry(const std::string& detail);
 
   RingpopServer& server_;
   std::uint64_t id_;
   net::ProxiedRequest request_;
-  std::string_view unsent_ = request_.body;  // not yet given to the exchange
+  std::string_view unsent_body_ = request_.body;  // not yet given to the exchange
   ringpop::ProxyResponse reply_;
   std::string reply_body_;
-  std::string refused_;  // the response's Ringside-Error value; empty if the app generated the response
+  std::string
+      ringside_error_;  // the response's Ringside-Error value; empty if the app generated the response
   bool exceeds_limit_ = false;
   bool answered_ = false;
   net::Timer timer_;  // the caller's timeout
@@ -121,7 +125,7 @@ class RingpopServer {
       : context_(context), on_idle_(std::move(on_idle)) {}
 
   void serve(net::ProxiedRequest);
-  [[nodiscard]] bool idle() const { return open_.empty(); }
+  [[nodiscard]] bool idle() const { return in_flight_.empty(); }
 
  private:
   friend class RingpopServerRequest;
@@ -129,7 +133,7 @@ class RingpopServer {
 
   Context& context_;
   std::function<void()> on_idle_;
-  std::unordered_map<std::uint64_t, std::unique_ptr<RingpopServerRequest>> open_;
+  std::unordered_map<std::uint64_t, std::unique_ptr<RingpopServerRequest>> in_flight_;
   std::uint64_t next_id_ = 1;
 };
 

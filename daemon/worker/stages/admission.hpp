@@ -9,7 +9,9 @@
 //              may use only half of the in-flight slots
 //   waiting    waiting for an owner or for the app; limited by Context::waiting_limit
 //
-// A turn is the exclusive right to handle a request for a key. A drain is this node's graceful shutdown.
+// A turn is the exclusive right to handle a request for a key. A drain is this node's graceful shutdown. A
+// stage is request middleware. A slot is one of the app.max_concurrency requests that the app may handle at a
+// time.
 #pragma once
 
 #include "daemon/routes/decide.hpp"
@@ -23,21 +25,21 @@ namespace ringside::worker {
 class AdmissionStage final : public Stage, RingWaiter {
  public:
   AdmissionStage(HttpExchange& exchange, AppSlotStage& slot, SessionStage& sessions)
-      : Stage(exchange), slot_(slot), sessions_(sessions) {}
+      : Stage(exchange), app_slot_(slot), sessions_(sessions) {}
 
   // Counts the request as a stream if possible. Returns false if the worker has no room for another long
   // request.
   [[nodiscard]] bool admit_long_lived() {
-    if (become_stream() || is_long_lived_in_flight_) return true;
+    if (try_count_as_stream() || is_long_lived_in_flight_) return true;
     is_long_lived_in_flight_ = has_room_in_flight();
     context_.long_lived_in_flight += is_long_lived_in_flight_;
     return is_long_lived_in_flight_;
   }
   // Undoes admit_long_lived(). The request was already admitted, so the in-flight limit is not checked again.
   void count_in_flight() {
-    if (request_.metadata.is_long_poll || count_ == Count::waiting) return;
-    count_as(Count::nothing);
-    count_as(Count::in_flight);
+    if (request_.metadata.is_long_poll || category_ == Category::waiting) return;
+    count_as(Category::nothing);
+    count_as(Category::in_flight);
   }
   [[nodiscard]] std::string long_lived_limit_reason() const {
     if (descriptors_are_scarce(context_)) return "this member is running out of file descriptors (ulimit -n)";
@@ -46,7 +48,7 @@ class AdmissionStage final : public Stage, RingWaiter {
   }
   // Whether this is a long-lived request and the worker has no room for another one.
   [[nodiscard]] bool holds_last_long_lived_slot() const {
-    return (count_ == Count::stream || is_long_lived_in_flight_) && !has_room_for_stream() &&
+    return (category_ == Category::stream || is_long_lived_in_flight_) && !has_room_for_stream() &&
            !has_room_in_flight();
   }
 
@@ -59,9 +61,10 @@ class AdmissionStage final : public Stage, RingWaiter {
     return in_flight >= *request_.route->rule.concurrency;
   }
 
+  // Called before the request is routed.
   Next on_start() override {
     const api::View& view = *context_.view;
-    if (!admit())
+    if (!try_admit())
       return refuse(context_.metrics.full_in_flight,
                     request_.metadata.is_long_poll
                         ? long_lived_limit_reason()
@@ -78,62 +81,64 @@ class AdmissionStage final : public Stage, RingWaiter {
     return Next::go;
   }
 
+  // Called before a routing decision is carried out.
   Next on_action(const forward::Action& action) override {
-    count_for_drain();
+    update_drain_gauges();
     if (std::holds_alternative<forward::BecomeStream>(action)) return on_long_response();
-    if (std::holds_alternative<forward::CountAsQueued>(action)) (void)become_stream();
+    if (std::holds_alternative<forward::CountAsQueued>(action)) (void)try_count_as_stream();
     if (std::holds_alternative<forward::Wait>(action)) return wait_for_owner();
-    if (std::holds_alternative<forward::AwaitApp>(action)) count_as(Count::waiting);
-    if (count_ == Count::waiting && forwarding_.is<forward::Attempting>()) {
+    if (std::holds_alternative<forward::AwaitApp>(action)) count_as(Category::waiting);
+    if (category_ == Category::waiting && forwarding_.is<forward::Attempting>()) {
       context_.ring_waiters.leave(*this);
-      count_as(Count::nothing);
+      count_as(Category::nothing);
       // The result is ignored: a request that was admitted before its wait is not refused now.
-      (void)admit();
+      (void)try_admit();
     }
     return Next::go;
   }
 
+  // Called when the request has ended.
   void on_end() override {
-    count_for_drain();
+    update_drain_gauges();
     context_.ring_waiters.leave(*this);
-    count_as(Count::nothing);
+    count_as(Category::nothing);
     if (std::exchange(has_route_slot_, false))
       context_.metrics.route_requests[request_.route->number - 1].add(-1);
   }
 
  private:
-  enum class Count : std::uint8_t { nothing, in_flight, stream, waiting, waiting_poll };
+  enum class Category : std::uint8_t { nothing, in_flight, stream, waiting, waiting_poll };
 
   Next refuse(obs::Counter& limit, std::string why) {
     exchange_.refuse(api::Code::overloaded, limit, std::move(why));
     return Next::stop;
   }
 
-  void count_as(Count count) {
-    const Count before = std::exchange(count_, count);
-    if (count != Count::in_flight)
+  void count_as(Category count) {
+    const Category before = std::exchange(category_, count);
+    if (count != Category::in_flight)
       context_.long_lived_in_flight -= std::exchange(is_long_lived_in_flight_, false);
-    context_.metrics.in_flight.add((count == Count::in_flight) - (before == Count::in_flight));
-    context_.metrics.streams.add((count == Count::stream) - (before == Count::stream));
-    context_.waiting_polls += (count == Count::waiting_poll) - (before == Count::waiting_poll);
+    context_.metrics.in_flight.add((count == Category::in_flight) - (before == Category::in_flight));
+    context_.metrics.streams.add((count == Category::stream) - (before == Category::stream));
+    context_.waiting_polls += (count == Category::waiting_poll) - (before == Category::waiting_poll);
   }
 
   // Returns false if forward.in_flight is reached. Long polls and event streams are mostly idle, so they
   // count as streams.
-  [[nodiscard]] bool admit() {
+  [[nodiscard]] bool try_admit() {
     // Idle polls must leave room for other requests, so beyond their own limit they return at once instead of
     // waiting. They also do so while this node is draining, because a waiting poll would delay its exit.
     bool& is_long_poll = request_.metadata.is_long_poll;
     const bool is_poll = is_long_poll && request_.calls(&Endpoint::is_poll);
     if (is_poll)
       is_long_poll = !context_.draining && context_.waiting_polls < context_.config.forward.long_lived;
-    if (is_poll && is_long_poll) count_as(Count::waiting_poll);
+    if (is_poll && is_long_poll) count_as(Category::waiting_poll);
     if (is_long_poll && !is_poll && !admit_long_lived()) return false;
-    if (count_ != Count::nothing) return true;
+    if (category_ != Category::nothing) return true;
     if (context_.metrics.in_flight.value() >= context_.config.forward.in_flight &&
         !request_.calls(&Endpoint::is_continuation))
       return false;
-    count_as(Count::in_flight);
+    count_as(Category::in_flight);
     return true;
   }
 
@@ -142,14 +147,16 @@ class AdmissionStage final : public Stage, RingWaiter {
            !descriptors_are_scarce(context_);
   }
 
+  // Whether another long-lived request may count as in flight.
   [[nodiscard]] bool has_room_in_flight() const {
     return 2 * context_.long_lived_in_flight < context_.config.forward.in_flight &&
            !descriptors_are_scarce(context_);
   }
 
-  [[nodiscard]] bool become_stream() {
-    if (count_ != Count::stream && !has_room_for_stream()) return false;
-    count_as(Count::stream);
+  // Returns false if the worker has no room for another stream.
+  [[nodiscard]] bool try_count_as_stream() {
+    if (category_ != Category::stream && !has_room_for_stream()) return false;
+    count_as(Category::stream);
     return true;
   }
 
@@ -162,12 +169,12 @@ class AdmissionStage final : public Stage, RingWaiter {
         context_.metrics.full_in_flight.add();
         return act(forward::Abort{});
       }
-      slot_.release();
+      app_slot_.release();
     }
-    forwarding_.became_stream(now, !request_.is_own() && count_ == Count::stream,
+    forwarding_.became_stream(now, !request_.is_own() && category_ == Category::stream,
                               exchange_.downstream().reply_backlog());
     exchange_.set_timer();
-    count_for_drain();
+    update_drain_gauges();
     return Next::go;
   }
 
@@ -182,10 +189,10 @@ class AdmissionStage final : public Stage, RingWaiter {
   }
 
   // Updates the gauges that a drain waits on. They count only requests at this node's app or waiting for it.
-  void count_for_drain() {
+  void update_drain_gauges() {
     const bool at_app = forwarding_.at_app(), streams = at_app && forwarding_.is_stream();
     if (std::exchange(is_at_app_, at_app) != at_app) context_.metrics.app_open.add(at_app ? 1 : -1);
-    if (std::exchange(streams_at_app_, streams) != streams)
+    if (std::exchange(is_stream_at_app_, streams) != streams)
       context_.metrics.app_streams.add(streams ? 1 : -1);
   }
 
@@ -199,12 +206,13 @@ class AdmissionStage final : public Stage, RingWaiter {
     if (context_.view->ring->servers().empty() && request_.metadata.is_long_poll && request_.from_ingress &&
         reconnects(request_.http(), false) == Reconnects::event_source)
       return answer({api::Code::no_owner, "no member is in the ring yet"});
-    count_as(Count::waiting);
+    count_as(Category::waiting);
     if (RingWaiters::contains(*this) || context_.ring_waiters.enter(*this, bytes_kept_by(exchange_)))
       return Next::go;
     return answer({api::Code::overloaded, "too many requests are waiting for their key to get an owner"});
   }
 
+  // Called when the ring changes while the request waits for an owner.
   void ring_changed() override {
     if (!sessions_.find_session_host_again(*context_.view))
       return exchange_.act(forwarding_.ring_changed(exchange_.facts()));
@@ -212,12 +220,12 @@ class AdmissionStage final : public Stage, RingWaiter {
     exchange_.act(forwarding_.start(exchange_.facts()));
   }
 
-  AppSlotStage& slot_;
+  AppSlotStage& app_slot_;
   SessionStage& sessions_;
-  Count count_ = Count::nothing;
-  bool has_route_slot_ = false;
+  Category category_ = Category::nothing;
+  bool has_route_slot_ = false;           // counts towards its route's concurrency limit
   bool is_long_lived_in_flight_ = false;  // counts in Context::long_lived_in_flight
-  bool is_at_app_ = false, streams_at_app_ = false;
+  bool is_at_app_ = false, is_stream_at_app_ = false;
 };
 
 }  // namespace ringside::worker

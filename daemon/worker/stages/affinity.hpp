@@ -10,7 +10,7 @@
 // A turn is the exclusive right to handle a request for a key. The entry member is the one that received the
 // request from the client. A stand-in serves keys while the ring is empty. A detour goes through a third
 // member when the target can't be reached directly. An offer is an attempt that the receiver may refuse if it
-// is too loaded.
+// is too loaded. A stage is request middleware.
 #pragma once
 
 #include "daemon/base/hex.hpp"
@@ -27,73 +27,82 @@ class AffinityStage final : public Stage {
   void reset() {
     offers_.to.clear();
     offers_.load.clear();
-    named_holder_.clear();
+    redirect_target_.clear();
   }
 
   // Whether this node has lost the key's pin during the request. That happens if another member wins the key,
-  // or if this node's app goes out of service. `placed` is the address that serves the key now.
-  [[nodiscard]] bool has_lost_key(std::string_view placed) const {
-    return pin_.has_held() && (placed != context_.view->address || !pin_.is_held_here());
+  // or if this node's app goes out of service. `serving_address` is the address that serves the key now.
+  [[nodiscard]] bool has_lost_key(std::string_view serving_address) const {
+    return pin_.was_pinned_here() && (serving_address != context_.view->address || !pin_.is_pinned_here());
   }
 
   // Whether the key is pinned to the member that serves this request. On a route with `learn`, the key may
   // not have been learned, and is then not pinned.
   [[nodiscard]] bool uses_pin() const {
-    if (forwarding_.at_app()) return request_.uses_pin() && (!request_.metadata.learns || pin_.has_held());
+    if (forwarding_.at_app())
+      return request_.uses_pin() && (!request_.metadata.learns || pin_.was_pinned_here());
     return request_.uses_pin() || forwarding_.routing().to_holder() ||
-           (was_passed_on_ && pin_.may_name_pinned_key());
+           (was_relayed_ && pin_.may_name_pinned_key());
   }
 
-  [[nodiscard]] bool is_handoff() const { return placed_ == Placed::as_handoff; }
+  // Whether this node serves the request as the key's former owner.
+  [[nodiscard]] bool is_handoff() const { return placement_ == Placement::as_handoff; }
 
   // Adds to `access` why this node may serve the request, and when the request began to wait.
-  void qualify(keys::Access& access) const {
+  void add_placement_to(keys::Access& access) const {
     access.is_handoff = is_handoff();
-    access.needs_pin = placed_ == Placed::by_pin;
+    access.needs_pin = placement_ == Placement::by_pin;
     access.needs_fence = context_.view->lacks_report && !access.reads_only;
-    access.arrived = was_at_app_ ? Clock::now() : arrived();  // a second run joins the end of the queue
+    access.arrived =
+        was_at_app_ ? Clock::now() : first_arrival_time();  // a second run joins the end of the queue
   }
 
   // Call when the ring changes while the request waits for its turn. A member that relayed the request may be
   // leaving, which would cut the request off, so we ask the entry member to resend it directly to this node.
   Next resend_if_relayed() {
     const bool is_relayed = request_.metadata.hops > 1 && request_.follows_ring() && !is_handoff();
-    return is_relayed && can_return() ? send_back() : Next::go;
+    return is_relayed && sender_can_resend() ? ask_for_direct_resend() : Next::go;
   }
 
   // Responds with not_owner, so that the sender routes the request again.
-  Next deny_key() {
+  Next answer_not_owner() {
     return answer({api::Code::not_owner, "the key is no longer served by " + context_.view->name});
   }
 
-  void note_change() { pin_.note_acceptance(); }  // a state change counts as accepted, whatever the status
+  void record_state_change() {
+    pin_.record_acceptance();
+  }  // a state change counts as accepted, whatever the status
 
+  // Called before the request is routed.
   Next on_start() override {
     pin_.begin();
-    if (pin_.matters() && !request_.from_member) request_.metadata.direct = direct_preference();
+    if (pin_.affects_routing() && !request_.from_member) request_.metadata.direct = direct_preference();
     if (!request_.metadata.to_holder) return Next::go;
-    if (request_.metadata.offer && pin_.use() == ownership::PinUse::request)
-      pin_.accept(*request_.metadata.offer);
+    if (request_.metadata.offer && pin_.pin_use() == ownership::PinUse::request)
+      pin_.accept_offer(*request_.metadata.offer);
     const forward::Cluster cluster = exchange_.facts().cluster;
-    if (is_handoff() || placed_ == Placed::at_former_owner || cluster.awaits_handover) return Next::go;
+    if (is_handoff() || placement_ == Placement::at_former_owner || cluster.awaits_handover) return Next::go;
     if (forwarding_.routing().is_ours(cluster))
-      return request_.metadata.direct == Direct::wanted && request_.metadata.hops > 1 ? send_back()
-                                                                                      : Next::go;
-    if (pin_.is_held_here())  // this node stops regarding itself as the pin holder
+      return request_.metadata.direct == Direct::wanted && request_.metadata.hops > 1
+                 ? ask_for_direct_resend()
+                 : Next::go;
+    if (pin_.is_pinned_here())  // this node stops regarding itself as the pin holder
       context_.key_service->use_pin(request_.key, [](ownership::Pin& pin) {
         if (!pin.is_open()) pin.give_up();
       });
-    return deny_key();
+    return answer_not_owner();
   }
 
+  // Called to collect the inputs of a routing decision.
   void on_facts(forward::Facts& facts) override {
     const Metadata& metadata = request_.metadata;
     const bool app_is_up = context_.view->app.state == api::AppState::up;
     const PlacementOptions options{
-        .is_exclusive = pin_.matters() && (request_.uses_pin() || request_.has_turns(context_) ||
-                                           (pin_.may_name_pinned_key() && context_.routes.back().learns())),
+        .is_exclusive =
+            pin_.affects_routing() && (request_.uses_pin() || request_.has_turns(context_) ||
+                                       (pin_.may_name_pinned_key() && context_.routes.back().learns())),
         .uses_pin = metadata.uses_pin,
-        .by_holder = pin_.matters() ? pin_.use() : std::nullopt,
+        .pin_use = pin_.affects_routing() ? pin_.pin_use() : std::nullopt,
         .may_stand_in = !metadata.to_holder,  // a stand-in cannot replace the pin holder
         .is_awaited_by_drain =
             metadata.is_state_call ||
@@ -105,94 +114,102 @@ class AffinityStage final : public Stage {
     const ownership::Place place =
         place_of(context_, request_.key, forwarding_.routing().key_hash(), options, facts.now);
     facts.cluster = cluster_of(context_, place, metadata.hops);
-    placed_ = facts.cluster.is_holder ? Placed::by_pin : Placed::by_ring;
+    placement_ = facts.cluster.is_holder ? Placement::by_pin : Placement::by_ring;
     if (options.is_exclusive &&
         (metadata.to_holder || !metadata.holder.empty() || context_.key_service->awaits_releases()))
       route_to_former_owner(facts.cluster);
   }
 
+  // Called before a routing decision is carried out.
   [[gnu::always_inline]] Next on_action(const forward::Action& action) override {
-    if (pin_.matters() && follow(action) == Next::stop) return Next::stop;
+    if (pin_.affects_routing() && update_pin_for(action) == Next::stop) return Next::stop;
     if (const auto* const send = std::get_if<forward::SendToPeer>(&action))
       exchange_.attempt().has_alternative = offers_.to == send->to.address && !offers_.is_final;
     return Next::go;
   }
 
+  // Called with the headers that are about to be sent to another member.
   void on_forward(UpstreamHead& head) override {
     if (!offers_.to.empty() && !exchange_.attempt().is_detour &&
         offers_.to == forwarding_.routing().owner_address())
       head.add("Ringside-Offer", offers_.text);
-    if (pin_.matters()) add_age(head);
+    if (pin_.affects_routing()) add_age_header(head);
   }
 
-  // Records the key as served, so that a drain can list it in its notice to the app (drain.app_path).
+  // Called with the headers that are about to be sent to this node's app. Records the key as served, so that
+  // a drain can list it in its notice to the app (drain.app_path).
   void on_send(UpstreamHead&) override {
     was_at_app_ = true;
-    if (pin_.matters()) pin_.note_sent();
+    if (pin_.affects_routing()) pin_.record_sent();
     if (context_.config.drain.app_path.empty() || !request_.has_key() || request_.for_other_app) return;
     context_.key_service->with_key(request_.key,
                                    [this](keys::Table& table) { table.note_served(request_.key); });
   }
 
   Next on_response(Response& response) override {
-    if (forwarding_.at_app() && pin_.matters()) pin_.judge(response);
+    if (forwarding_.at_app() && pin_.affects_routing()) pin_.record_response(response);
     if (forwarding_.at_app()) return Next::go;
     const ResponseMetadata& notes = response.notes;
-    if (!notes.holder.empty()) return on_sent_back(notes);
+    if (!notes.holder.empty()) return on_redirect(notes);
     if (const api::CodeRow* refusal = notes.error.empty() ? nullptr : api::find_row(notes.error))
       if (on_refusal(*refusal, notes) == Next::stop) return Next::stop;
-    was_passed_on_ = !notes.served_by.empty() && notes.served_by != forwarding_.routing().owner();
+    was_relayed_ = !notes.served_by.empty() && notes.served_by != forwarding_.routing().owner();
     // Remember the pin holder, so that the next request goes there directly.
     const bool is_new_holder =
-        was_passed_on_ || (!notes.served_by.empty() && notes.served_by == request_.metadata.holder);
+        was_relayed_ || (!notes.served_by.empty() && notes.served_by == request_.metadata.holder);
     if (request_.uses_pin() && is_new_holder && notes.served_by != context_.view->name)
-      pin_.offer_hint(notes.served_by);
-    if (pin_.matters()) pin_.judge(response);
+      pin_.set_holder_hint(notes.served_by);
+    if (pin_.affects_routing()) pin_.record_response(response);
     return Next::go;
   }
 
-  void on_endless(const http::Trailers* end) override { pin_.judge_rest(end); }
+  // Called for each piece of an event stream or gRPC response, and at its end.
+  void on_endless_response(const http::Trailers* end) override { pin_.record_grpc_result(end); }
 
+  // Called when ringside sends an error of its own, or aborts the response.
   void on_error(int status, std::string_view) override {
-    if (status / 100 == 4) pin_.note_refusal();
+    if (status / 100 == 4) pin_.record_refusal();
   }
 
+  // Called to add headers to ringside's own error response.
   void on_error_fields(std::vector<http::Field>& fields) override {
     if (!offers_.load.empty()) fields.push_back({"Ringside-Load", offers_.load, http::Name::ringside});
-    if (!named_holder_.empty()) fields.push_back({"Ringside-Pinned-To", named_holder_, http::Name::ringside});
+    if (!redirect_target_.empty())
+      fields.push_back({"Ringside-Pinned-To", redirect_target_, http::Name::ringside});
   }
 
+  // Called when the request has ended.
   void on_end() override {
-    if (pin_.matters()) pin_.end();
-    was_passed_on_ = was_here_ = was_at_app_ = was_sent_ = was_sent_back_ = false;
-    former_owner_ = FormerOwner::not_asked;
+    if (pin_.affects_routing()) pin_.end();
+    was_relayed_ = was_routed_here_ = was_at_app_ = was_forwarded_ = was_redirected_ = false;
+    former_owner_state_ = FormerOwnerState::not_asked;
   }
 
  private:
   // Why the key was last placed where it was.
-  enum class Placed : std::uint8_t {
+  enum class Placement : std::uint8_t {
     by_ring,
     by_pin,           // at a pin holder that is not the owner
     as_handoff,       // at this node, which has yet to release the key
     at_former_owner,  // at another member, which has yet to release the key
   };
-  enum class FormerOwner : std::uint8_t {
+  enum class FormerOwnerState : std::uint8_t {
     not_asked,
     asked,        // the last forwarded attempt went to the former owner
     has_refused,  // the key is being released, and the request waits for that here
   };
 
-  [[nodiscard]] Instant arrived() const { return exchange_.started() - request_.metadata.age; }
+  [[nodiscard]] Instant first_arrival_time() const { return exchange_.started() - request_.metadata.age; }
 
   // Adds Ringside-Age, unless this is the first attempt and the request has not waited anywhere.
-  void add_age(UpstreamHead& head) {
+  void add_age_header(UpstreamHead& head) {
     const forward::Routing& routing = forwarding_.routing();
-    if (!std::exchange(was_sent_, true) && !was_here_ && !routing.has_waited() &&
+    if (!std::exchange(was_forwarded_, true) && !was_routed_here_ && !routing.has_waited() &&
         request_.metadata.age == Duration())
       return;
-    const std::int64_t age = (Clock::now() - arrived()) / std::chrono::microseconds(1);
-    age_ = hex(static_cast<std::uint64_t>(std::min<std::int64_t>(age, UINT32_MAX)), 8);
-    head.add("Ringside-Age", age_);
+    const std::int64_t age = (Clock::now() - first_arrival_time()) / std::chrono::microseconds(1);
+    age_header_ = hex(static_cast<std::uint64_t>(std::min<std::int64_t>(age, UINT32_MAX)), 8);
+    head.add("Ringside-Age", age_header_);
   }
 
   // Redirects the request to the member that has yet to release the key, if there is one.
@@ -216,16 +233,18 @@ class AffinityStage final : public Stage {
     if (is_here && may_be_handoff())
       member = api::member_at(view, context_.key_service->former_owner_of(request_.key));
     if (member == nullptr) return;
-    placed_ = is_handoff ? Placed::as_handoff : Placed::at_former_owner;
+    placement_ = is_handoff ? Placement::as_handoff : Placement::at_former_owner;
     cluster.owner = {member->name, member->address};
     cluster.is_holder = true;
     cluster.awaits_handover = cluster.stands_in = false;
     cluster.is_handoff = is_handoff;
   }
 
+  // Whether the request is of a kind that the key's former owner may serve.
   [[nodiscard]] bool may_be_handoff() const {
     const Metadata& metadata = request_.metadata;
-    if (former_owner_ == FormerOwner::has_refused || request_.overrides.place == forward::Place::local_only)
+    if (former_owner_state_ == FormerOwnerState::has_refused ||
+        request_.overrides.place == forward::Place::local_only)
       return false;
     if (metadata.hops > context_.config.forward.max_hops) return false;
     if (metadata.is_state_call) return true;
@@ -235,7 +254,7 @@ class AffinityStage final : public Stage {
   }
 
   // Whether the member that has sent the request can send it again.
-  [[nodiscard]] bool can_return() const {
+  [[nodiscard]] bool sender_can_resend() const {
     return request_.from_member && !forwarding_.routing().executed_maybe() &&
            (!exchange_.has_sent_continue() || exchange_.can_resend_body());
   }
@@ -243,11 +262,11 @@ class AffinityStage final : public Stage {
   // If the key has moved while the request waited here or at a later hop, the request goes back to its
   // sender. It may wait a long time at the new owner, and if we relayed it, a drain of this node would cut it
   // off.
-  [[nodiscard]] bool returns_to_sender() const {
+  [[nodiscard]] bool must_return_to_sender() const {
     const forward::Routing& routing = forwarding_.routing();
-    if (!can_return() || placed_ == Placed::at_former_owner) return false;
+    if (!sender_can_resend() || placement_ == Placement::at_former_owner) return false;
     const bool has_left = context_.view->drain.state != api::DrainState::none && !routing.to_holder();
-    if (was_here_) return has_left || request_.metadata.to_holder;
+    if (was_routed_here_) return has_left || request_.metadata.to_holder;
     // Once this node has announced its drain, only a sender with an outdated ring routes requests here.
     // Before the announcement, the request may be on a detour.
     const bool is_misdirected =
@@ -261,7 +280,7 @@ class AffinityStage final : public Stage {
     const auto* const end = std::get_if<forward::GiveUp>(&action);
     const bool lacks_owner = end != nullptr ? end->why == forward::Failure::no_owner
                                             : std::holds_alternative<forward::Wait>(action);
-    return lacks_owner && request_.metadata.to_holder && placed_ == Placed::by_ring &&
+    return lacks_owner && request_.metadata.to_holder && placement_ == Placement::by_ring &&
            context_.view->ring->servers().empty();
   }
 
@@ -271,91 +290,95 @@ class AffinityStage final : public Stage {
   [[nodiscard]] Direct direct_preference() const {
     if (!request_.uses_pin() && !pin_.may_name_pinned_key()) return Direct::no;
     if (!request_.http().upgrade.empty()) return Direct::wanted;
-    const bool lasts = request_.metadata.is_long_poll || http::accepts_event_stream(request_.http().fields);
+    const bool is_long_lived =
+        request_.metadata.is_long_poll || http::accepts_event_stream(request_.http().fields);
     // Short requests on routes without `pin` omit Ringside-Direct, because it adds 4% to their instruction
     // count.
-    if ((!lasts && !request_.uses_pin()) || !exchange_.can_resend_body()) return Direct::no;
-    return lasts ? Direct::wanted : Direct::possible;
+    if ((!is_long_lived && !request_.uses_pin()) || !exchange_.can_resend_body()) return Direct::no;
+    return is_long_lived ? Direct::wanted : Direct::possible;
   }
 
   // Asks the entry member to resend the request directly to this node.
-  Next send_back() {
+  Next ask_for_direct_resend() {
     if (request_.uses_pin())
       context_.key_service->use_pin(
           request_.key, [](ownership::Pin& pin) { pin.await(Clock::now() + limits::redirect_time); });
-    return name_holder(context_.view->name);
+    return redirect_to_holder(context_.view->name);
   }
 
-  Next name_holder(std::string_view name) {
-    named_holder_ = name;
-    return answer({api::Code::not_owner, "send the request directly to " + named_holder_});
+  Next redirect_to_holder(std::string_view name) {
+    redirect_target_ = name;
+    return answer({api::Code::not_owner, "send the request directly to " + redirect_target_});
   }
 
   // Handles a response that names the member to send the request to directly. If that member then refuses the
   // request or is unreachable, an indirect path is acceptable.
-  Next on_sent_back(const ResponseMetadata& notes) {
+  Next on_redirect(const ResponseMetadata& notes) {
     pin_.end_attempt(ownership::Pin::GrantEnd::provisional);
     context_.dispatcher->answered(exchange_);
-    if (can_return()) return name_holder(notes.holder);
+    if (sender_can_resend()) return redirect_to_holder(notes.holder);
     request_.metadata.direct = Direct::no;
     request_.metadata.holder = notes.holder;
-    const bool pauses = std::exchange(was_sent_back_, true);  // no delay the first time
+    const bool pauses = std::exchange(was_redirected_, true);  // no delay the first time
     exchange_.failed(pauses ? forward::Outcome::not_sent : forward::Outcome::declined,
                      "the key is served by another member");
     return Next::stop;
   }
 
   // Called after an attempt that has not run. Looks for an alternative to waiting for the same member.
-  Next avoid_wait() {
+  Next try_alternative_to_waiting() {
     const forward::Routing& routing = forwarding_.routing();
-    const bool sender_may_try = can_return();  // the sender's connections may still work
+    const bool sender_may_try = sender_can_resend();  // the sender's connections may still work
     if (pin_.is_assigning_pin()) {
       pin_.end_attempt(ownership::Pin::GrantEnd::not_sent);  // the key can be pinned elsewhere
     } else if (!request_.metadata.holder.empty()) {
       request_.metadata.holder.clear();
-      if (placed_ == Placed::at_former_owner) return Next::go;  // the owner would only name it again
-    } else if (was_here_ && !routing.local() && !routing.to_holder() && sender_may_try) {
-      return deny_key();
+      if (placement_ == Placement::at_former_owner) return Next::go;  // the owner would only name it again
+    } else if (was_routed_here_ && !routing.local() && !routing.to_holder() && sender_may_try) {
+      return answer_not_owner();
     } else {
       // A suspect pin holder may be dead. The request has not been sent yet, so it is safer to keep it here.
       const api::MemberView* const holder = api::find_member(*context_.view, routing.owner());
-      const bool is_sound = routing.to_holder() && !routing.local() && holder != nullptr &&
-                            holder->status != ringpop::Status::suspect;
-      const bool entry_may_try = placed_ == Placed::at_former_owner
+      const bool holder_is_healthy = routing.to_holder() && !routing.local() && holder != nullptr &&
+                                     holder->status != ringpop::Status::suspect;
+      const bool entry_may_try = placement_ == Placement::at_former_owner
                                      ? sender_may_try
                                      : request_.from_member && request_.metadata.direct != Direct::no;
-      return is_sound && entry_may_try ? name_holder(routing.owner()) : Next::go;
+      return holder_is_healthy && entry_may_try ? redirect_to_holder(routing.owner()) : Next::go;
     }
     return act(forwarding_.ring_changed(exchange_.facts()));
   }
 
   // Acquires or releases the pin as the action requires, and ends the pin assignment of a finished attempt.
-  Next follow(const forward::Action& action) {
+  Next update_pin_for(const forward::Action& action) {
     const bool waits = std::holds_alternative<forward::Wait>(action);
-    if (waits && !forwarding_.routing().executed_maybe() && avoid_wait() == Next::stop) return Next::stop;
+    if (waits && !forwarding_.routing().executed_maybe() && try_alternative_to_waiting() == Next::stop)
+      return Next::stop;
     const auto* const to_peer = std::get_if<forward::SendToPeer>(&action);
     if (to_peer != nullptr || forwarding_.at_app() || !forwarding_.active() || waits)
       pin_.end_attempt(ownership::Pin::GrantEnd::unknown);
     if (!forwarding_.at_app()) {
-      pin_.leave();
-      if (to_peer == nullptr) return was_here_ && is_for_stand_in(action) ? deny_key() : Next::go;
-      if (returns_to_sender()) return deny_key();
-      const bool sends_handoff = placed_ == Placed::at_former_owner;
-      if (former_owner_ != FormerOwner::has_refused)
-        former_owner_ = sends_handoff ? FormerOwner::asked : FormerOwner::not_asked;
-      if (forwarding_.routing().to_holder() && !sends_handoff) pin_.send_to_holder(to_peer->to);
+      pin_.release();
+      if (to_peer == nullptr)
+        return was_routed_here_ && is_for_stand_in(action) ? answer_not_owner() : Next::go;
+      if (must_return_to_sender()) return answer_not_owner();
+      const bool sends_handoff = placement_ == Placement::at_former_owner;
+      if (former_owner_state_ != FormerOwnerState::has_refused)
+        former_owner_state_ = sends_handoff ? FormerOwnerState::asked : FormerOwnerState::not_asked;
+      if (forwarding_.routing().to_holder() && !sends_handoff) pin_.prepare_attempt_at_holder(to_peer->to);
       return Next::go;
     }
-    was_here_ = true;
+    was_routed_here_ = true;
     if (is_handoff()) return Next::go;
     // The key stays pinned here until the response ends, so that no tunnel or stream is left at a former pin
     // holder.
-    const auto use =
-        std::holds_alternative<forward::SendToApp>(action) && !pin_.has_entered() ? pin_.use() : std::nullopt;
-    switch (use ? pin_.enter(*use) : RequestPin::Entered::yes) {
-      case RequestPin::Entered::yes: return Next::go;
-      case RequestPin::Entered::is_full: return answer(too_many_keys(context_.view->name));
-      case RequestPin::Entered::is_elsewhere: break;
+    const auto use = std::holds_alternative<forward::SendToApp>(action) && !pin_.is_acquired()
+                         ? pin_.pin_use()
+                         : std::nullopt;
+    switch (use ? pin_.acquire(*use) : RequestPin::Acquired::yes) {
+      case RequestPin::Acquired::yes: return Next::go;
+      case RequestPin::Acquired::is_full: return answer(too_many_keys(context_.view->name));
+      case RequestPin::Acquired::is_elsewhere: break;
     }
     exchange_.failed(forward::Outcome::not_sent, "the key is served by another member");
     return Next::stop;
@@ -366,7 +389,7 @@ class AffinityStage final : public Stage {
     using api::Code;
     const Code code = refusal.code;
     const forward::Routing& routing = forwarding_.routing();
-    const bool of_session = request_.is_sticky, is_detour = exchange_.attempt().is_detour;
+    const bool is_sticky = request_.is_sticky, is_detour = exchange_.attempt().is_detour;
     const auto retry = [&](forward::Outcome outcome) {
       pin_.end_attempt(ownership::Pin::GrantEnd::unknown);
       // The key may have left that member after an attempt there.
@@ -381,24 +404,24 @@ class AffinityStage final : public Stage {
     }
     // The error comes from the member that was to relay the request, not from the session's host. The host
     // may still serve the session, so the request is retried.
-    if (is_detour && of_session && notes.served_by != request_.node &&
+    if (is_detour && is_sticky && notes.served_by != request_.node &&
         (has_stopped || code == Code::peer_unreachable))
       return retry(forward::Outcome::not_executed);
     // A pin holder that responds with app_down still keeps its pins.
-    if (of_session ? has_stopped : denies_key(code) && request_.node.empty()) {
+    if (is_sticky ? has_stopped : denies_key(code) && request_.node.empty()) {
       // A refused pin assignment does not mean that the rings differ. If the assignment is final, it is
       // retried at the same member after a delay.
       using enum forward::Outcome;
       const auto outcome = !pin_.is_assigning_pin() ? ring_differs : offers_.is_final ? not_sent : declined;
-      if (former_owner_ == FormerOwner::asked)
-        former_owner_ = FormerOwner::has_refused;
+      if (former_owner_state_ == FormerOwnerState::asked)
+        former_owner_state_ = FormerOwnerState::has_refused;
       else if (routing.to_holder() && !is_detour)
-        pin_.holder_refuses();
+        pin_.record_holder_refusal();
       request_.metadata.holder.clear();
       return retry(outcome);
     }
-    const bool too_many = code == Code::key_queue_full || code == Code::overloaded;
-    if (too_many && notes.executed != "maybe" && routing.has_waited() &&
+    const bool is_overload = code == Code::key_queue_full || code == Code::overloaded;
+    if (is_overload && notes.executed != "maybe" && routing.has_waited() &&
         exchange_.request_body().replayable())
       return retry(forward::Outcome::not_executed);
     // The refusal says "executed: no". If an earlier attempt may have run, answer() sends app_error instead.
@@ -409,16 +432,16 @@ class AffinityStage final : public Stage {
   }
 
   Offers offers_;
-  std::string named_holder_;  // Ringside-Pinned-To value when sending the request back; empty: none
+  std::string redirect_target_;  // Ringside-Pinned-To value when sending the request back; empty: none
   RequestPin pin_;
-  bool was_passed_on_ = false;  // the response came from a member other than the one we asked
-  bool was_here_ = false;       // an attempt was routed to this node
-  bool was_at_app_ = false;     // the request was also sent to this node's app
-  bool was_sent_ = false;       // an attempt was sent to another member
-  bool was_sent_back_ = false;  // a member has redirected the request to another member
-  Placed placed_ = Placed::by_ring;
-  FormerOwner former_owner_ = FormerOwner::not_asked;
-  std::string age_;  // the value of Ringside-Age
+  bool was_relayed_ = false;      // the response came from a member other than the one we asked
+  bool was_routed_here_ = false;  // an attempt was routed to this node
+  bool was_at_app_ = false;       // the request was also sent to this node's app
+  bool was_forwarded_ = false;    // an attempt was sent to another member
+  bool was_redirected_ = false;   // a member has redirected the request to another member
+  Placement placement_ = Placement::by_ring;
+  FormerOwnerState former_owner_state_ = FormerOwnerState::not_asked;
+  std::string age_header_;  // the value of Ringside-Age
 };
 
 }  // namespace ringside::worker

@@ -3,6 +3,8 @@
 //
 // Each slot admits one request to the app. Uploads and event streams may use only some of the slots, called
 // the share. A turn is the exclusive right to handle a request for a key.
+//
+// A stage is request middleware.
 #pragma once
 
 #include "daemon/key_service/key_service.hpp"
@@ -18,52 +20,59 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   AppSlotStage(HttpExchange& exchange, TimingStage& timing)
       : Stage(exchange),
         timing_(timing),
-        retry_(context_.timers, [this] { on_share(); }),
-        grace_(context_.timers, [this] { release(); }) {}
+        share_retry_timer_(context_.timers, [this] { on_share(); }),
+        stream_grace_timer_(context_.timers, [this] { release(); }) {}
 
+  // Gives up the slot, or the place in the queue for one.
   void release() {
-    retry_.cancel();
-    grace_.cancel();
+    share_retry_timer_.cancel();
+    stream_grace_timer_.cancel();
     context_.app_queue->leave(*this);
   }
   // Stops counting the request towards its key's limit (forward.queue_per_key).
-  void leave_key() { context_.app_queue->leave_key(*this); }
+  void leave_key_limit() { context_.app_queue->leave_key(*this); }
   using AppQueue::Request::has_slot;
   // Whether another request has needed a slot since that time, while this one holds one.
-  [[nodiscard]] bool is_wanted(Instant since) const { return context_.app_queue->is_wanted(*this, since); }
+  [[nodiscard]] bool is_slot_wanted(Instant since) const {
+    return context_.app_queue->is_wanted(*this, since);
+  }
 
   // An unread response can block an app thread just like a stalled upload, so it counts against the share of
   // slots that slow clients may use. Returns false if that share is full.
   [[nodiscard]] bool count_as_unread() { return context_.app_queue->enter_unread(*this); }
+  // Undoes count_as_unread().
   void count_as_read() { context_.app_queue->leave_share(*this); }
 
+  // Called first, with where the request came from.
   void on_source(RequestSource source) override {
-    own_wait_ = source.own != nullptr ? source.own->slot_wait : Millis();
-    completes_move_ = source.own != nullptr && source.own->completes_move;
+    internal_request_wait_ =
+        source.internal_request != nullptr ? source.internal_request->slot_wait : Millis();
+    completes_move_ = source.internal_request != nullptr && source.internal_request->completes_move;
   }
 
-  // Only long polls that a route declares are exempt from needing a slot, because any client can ask for an
-  // event stream.
+  // Called before the request is sent to this node's app. Only long polls that a route declares are exempt
+  // from needing a slot, because any client can ask for an event stream.
   Next on_app() override {
     if (request_.metadata.is_long_poll && !request_.is_event_stream() && exchange_.body_finished())
       return Next::go;
-    if (needs_share() && !context_.app_queue->enter_share(*this, wants_events())) return wait();
+    if (needs_share() && !context_.app_queue->enter_share(*this, wants_event_stream()))
+      return wait_for_slot();
     const auto& config = context_.config;
     // The turn queue limits a key's requests, except calls from the app, which may run in their caller's
     // turn.
-    const bool has_queued = request_.has_key() && context_.key_service->gives_turns() &&
-                            request_.metadata.callers.empty() && !request_.observes();
+    const bool is_limited_by_turn_queue = request_.has_key() && context_.key_service->gives_turns() &&
+                                          request_.metadata.callers.empty() && !request_.observes();
     // Skip the per-key limit for new sessions: those on one connection share a key, but behind a load
     // balancer they come from many clients.
     const bool is_new_session =
-        request_.metadata.session && !request_.metadata.uses_pin && !request_.is_of_session_here();
-    const auto hash = request_.key.empty() || has_queued || is_new_session ||
+        request_.metadata.session && !request_.metadata.uses_pin && !request_.has_session_here();
+    const auto hash = request_.key.empty() || is_limited_by_turn_queue || is_new_session ||
                               request_.metadata.is_long_poll || request_.is_optimistic
                           ? std::nullopt
                           : std::optional(forwarding_.routing().key_hash());
     switch (context_.app_queue->enter(*this, hash)) {
       case AppQueue::Verdict::go: return Next::go;
-      case AppQueue::Verdict::wait: return wait();
+      case AppQueue::Verdict::wait: return wait_for_slot();
       case AppQueue::Verdict::key_full:
         exchange_.limit_reached(api::Code::key_queue_full, context_.metrics.full_key,
                                 std::to_string(config.forward.queue_per_key) +
@@ -78,20 +87,22 @@ class AppSlotStage final : public Stage, AppQueue::Request {
     return Next::stop;
   }
 
+  // Called with the headers that are about to be sent to this node's app.
   void on_send(UpstreamHead&) override {
-    if (exchange_.body_finished()) begin_grace();
+    if (exchange_.body_finished()) start_stream_grace();
   }
 
   Next on_body_end() override {
     if (!needs_share()) {
-      if (awaits_share()) retry_.after({});
+      if (awaits_share()) share_retry_timer_.after({});
       context_.app_queue->leave_share(*this);
     }
-    begin_grace();
+    start_stream_grace();
     return Next::go;
   }
 
-  // A retry that needs the key's turn releases its slot, because the request that has the turn may need it.
+  // Called before a routing decision is carried out. A retry that needs the key's turn releases its slot,
+  // because the request that has the turn may need it.
   Next on_action(const forward::Action& action) override {
     const bool needs_turn = std::holds_alternative<forward::SendToApp>(action) && request_.has_key() &&
                             context_.key_service->gives_turns();
@@ -103,24 +114,26 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   }
 
   Next on_response(Response& response) override {
-    leave_key();
+    leave_key_limit();
     if (has_slot()) context_.app_queue->note_response();
     if (outlives_client_) {
       exchange_.finish();
       return Next::stop;
     }
-    if (response.head.status == 101 || (request_.metadata.is_long_poll && has_events(response.head)))
+    if (response.head.status == 101 ||
+        (request_.metadata.is_long_poll && is_event_stream_response(response.head)))
       release();
     return Next::go;
   }
 
+  // Called when the request's timer fires.
   Next on_timeout(const forward::Facts& facts) override {
     // A request that a key's handover is waiting for keeps its place in the queue as long as the app makes
     // progress.
     if (completes_move_ && forwarding_.is<forward::AwaitingSlot>() && facts.now < forwarding_.deadline() &&
-        context_.app_queue->progress() != progress_) {
+        context_.app_queue->progress() != app_progress_at_wait_) {
       const forward::Action next = forwarding_.slot_free(facts);
-      return std::holds_alternative<forward::Proceed>(next) ? wait() : act(next);
+      return std::holds_alternative<forward::Proceed>(next) ? wait_for_slot() : act(next);
     }
     // A client's short timeout is treated like a disconnect: the client gets an error, but the slot remains
     // taken.
@@ -140,29 +153,33 @@ class AppSlotStage final : public Stage, AppQueue::Request {
     if (until || !is_running_at_app()) return;
     const bool needs_reset = !exchange_.body_finished() || calls_grpc_method(request_.http());
     if (!exchange_.attempt().break_off_body() && needs_reset) return;
-    leave_key();
+    leave_key_limit();
     outlives_client_ = true;
     until = Clock::now() +
             (request_.metadata.is_long_poll ? Millis(limits::stream_grace) : context_.config.forward.timeout);
   }
 
-  void on_half_close() override { leave_key(); }
+  // Called when the client has closed its half of the connection.
+  void on_half_close() override { leave_key_limit(); }
+
+  // Called when the request has ended.
   void on_end() override {
     release();
     outlives_client_ = false;
   }
 
  private:
+  // Called when the queued request gets its slot.
   void on_slot() override { act(forwarding_.slot_free(exchange_.facts())); }
 
-  [[nodiscard]] static bool has_events(const http::ResponseHead& head) {
+  [[nodiscard]] static bool is_event_stream_response(const http::ResponseHead& head) {
     return http::is_event_stream(http::find(head.fields, http::Name::content_type).value_or(""));
   }
 
   // Limits how long an event stream holds its slot, because some servers send no headers until the first
   // event.
-  void begin_grace() {
-    if (request_.metadata.is_long_poll && has_slot()) grace_.after(limits::stream_grace);
+  void start_stream_grace() {
+    if (request_.metadata.is_long_poll && has_slot()) stream_grace_timer_.after(limits::stream_grace);
   }
 
   // Whether the request holds a slot and has been sent to the app, which has not begun to respond.
@@ -174,25 +191,27 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   // Whether the request counts against the share of slots for uploads and event streams. This node's own
   // requests never count as uploads, because their body is in memory.
   [[nodiscard]] bool needs_share() const {
-    return (!exchange_.body_finished() && !request_.is_own()) || wants_events();
+    return (!exchange_.body_finished() && !request_.is_own()) || wants_event_stream();
   }
 
-  [[nodiscard]] bool wants_events() const {
+  [[nodiscard]] bool wants_event_stream() const {
     return request_.metadata.is_long_poll && request_.is_event_stream();
   }
 
   // Event streams may wait longer than other requests, because they all reconnect at once after a deploy, and
   // an EventSource never reconnects after a 503.
-  Next wait() {
+  Next wait_for_slot() {
     const auto& config = context_.config.forward;
-    progress_ = context_.app_queue->progress();
-    forwarding_.slots_taken(Clock::now() +
-                            (wants_events() ? config.timeout : std::max(config.queue_wait, own_wait_)));
+    app_progress_at_wait_ = context_.app_queue->progress();
+    forwarding_.slots_taken(Clock::now() + (wants_event_stream()
+                                                ? config.timeout
+                                                : std::max(config.queue_wait, internal_request_wait_)));
     exchange_.set_timer();
     timing_.enter(obs::Step::queue);
     return Next::stop;
   }
 
+  // Called when the share has room for this request, which may now ask for a slot.
   void on_share() override {
     forward::Action next = forwarding_.slot_free(exchange_.facts());
     if (auto* proceed = std::get_if<forward::Proceed>(&next)) proceed->from = forward::Proceed::From::limits;
@@ -200,12 +219,12 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   }
 
   TimingStage& timing_;
-  net::Timer retry_;  // resumes an upload that completed while waiting for the upload share
-  net::Timer grace_;  // pending while a request for an event stream has a slot and no response
+  net::Timer share_retry_timer_;   // resumes an upload that completed while waiting for the upload share
+  net::Timer stream_grace_timer_;  // pending while a request for an event stream has a slot and no response
   // How long a request generated by this node may wait for a slot, if longer than forward.queue_wait.
-  Millis own_wait_{};
-  std::optional<std::uint64_t> progress_;  // AppQueue::progress() when the wait began
-  bool outlives_client_ = false;           // the request continues only to hold its slot
+  Millis internal_request_wait_{};
+  std::optional<std::uint64_t> app_progress_at_wait_;  // AppQueue::progress() when the wait began
+  bool outlives_client_ = false;                       // the request continues only to hold its slot
 };
 
 }  // namespace ringside::worker

@@ -40,33 +40,33 @@ class FeatureStages {
   // Adds a stage for the current request. On first use it is constructed as S(exchange, arguments...).
   template <class S, class... Arguments>
   S& add(Position position, Arguments&... arguments) {
-    auto found = std::ranges::find(owned_, type_tag<S>, &Owned::first);
-    if (found == owned_.end())
-      found = owned_.emplace(found, type_tag<S>, std::make_unique<S>(exchange_, arguments...));
-    lists_[static_cast<std::size_t>(position)].push_back(found->second.get());
+    auto found = std::ranges::find(created_stages_, type_tag<S>, &TypedStage::first);
+    if (found == created_stages_.end())
+      found = created_stages_.emplace(found, type_tag<S>, std::make_unique<S>(exchange_, arguments...));
+    stages_by_position_[static_cast<std::size_t>(position)].push_back(found->second.get());
     return static_cast<S&>(*found->second);
   }
 
   // --- for the pipeline
   void begin_request(bool has_turn) {
     has_turn_ = has_turn;
-    if (!owned_.empty())
-      for (List& list : lists_) list.clear();
+    if (!created_stages_.empty())
+      for (List& list : stages_by_position_) list.clear();
   }
   // Returns null if the request has no stages there.
   [[nodiscard]] const List* at(Position position) const {
-    const List& list = lists_[static_cast<std::size_t>(position)];
+    const List& list = stages_by_position_[static_cast<std::size_t>(position)];
     return list.empty() ? nullptr : &list;
   }
 
  private:
-  using Owned = std::pair<TypeTag, std::unique_ptr<Stage>>;
+  using TypedStage = std::pair<TypeTag, std::unique_ptr<Stage>>;
 
   HttpExchange& exchange_;
   std::function<TurnStage&()> turn_stage_;
   bool has_turn_ = false;
-  std::array<List, 5> lists_;
-  std::vector<Owned> owned_;
+  std::array<List, 5> stages_by_position_;
+  std::vector<TypedStage> created_stages_;
 };
 
 // Carries the features' response headers (ResponseField) to the member that the request came from. There, the
@@ -76,11 +76,11 @@ class FeatureFieldsStage final : public Stage {
   using Stage::Stage;
 
   Next on_response(Response& response) override {
-    return response.notes.feature_fields.empty() ? Next::go : pass_on(response);
+    return response.notes.feature_fields.empty() ? Next::go : handle_feature_fields(response);
   }
 
  private:
-  [[gnu::noinline]] Next pass_on(Response& response) {
+  [[gnu::noinline]] Next handle_feature_fields(Response& response) {
     const std::vector<http::Field>& fields = response.notes.feature_fields;
     if (request_.from_member || request_.is_own()) {
       response.head.fields.insert(response.head.fields.end(), fields.begin(), fields.end());

@@ -1,7 +1,7 @@
 // Stages that record what happened to a key, for operators (decisions/0117).
 //
 // A turn is the exclusive right to handle a request for a key. A delivery is a request that ringside has
-// stored and retries until it succeeds, such as a message or an alarm.
+// stored and retries until it succeeds, such as a message or an alarm. A stage is request middleware.
 #pragma once
 
 #include "daemon/keys/access.hpp"
@@ -14,14 +14,15 @@ class HistoryStage final : public Stage {
  public:
   HistoryStage(HttpExchange& exchange, const TimingStage& timing) : Stage(exchange), timing_(timing) {}
 
-  [[nodiscard]] static bool records_call(const IncomingRequest& request) {
+  // Whether this is an API call that belongs in its key's history.
+  [[nodiscard]] static bool should_record_call(const IncomingRequest& request) {
     return request.is_changing_call() && request.has_key() &&
            (request.endpoint == nullptr || request.endpoint->is_in_history);
   }
   [[nodiscard]] obs::TurnResult& result() { return result_; }  // for a call that changes the value
 
   // --- Called by TurnStage, because a turn can outlive its client, and then no response reaches this stage.
-  void note_commit(const keys::StateSnapshot& snapshot, const std::optional<keys::Change>& change) {
+  void record_commit(const keys::StateSnapshot& snapshot, const std::optional<keys::Change>& change) {
     sets_value_ = change && change->value && *change->value;
     const bool expires_now = change && change->lifetime == Millis(1);  // parse_ttl() of a negative time
     if (sets_value_ || (change && (change->value || expires_now) && snapshot.value))
@@ -29,58 +30,62 @@ class HistoryStage final : public Stage {
     else if (snapshot.value)
       result_.version = snapshot.version.number;
   }
-  void note_settled(const keys::Settled& settled) {
+  void record_commit_result(const keys::Settled& settled) {
     using enum keys::CommitResult;
     if (settled.result != stored) result_.version = 0;
     if (result_.has_changed.has_value() || settled.result == unsure || settled.result == late) return;
     result_.has_changed = settled.result == stored;
     if (sets_value_ && settled.result == stored) result_.version = settled.version.number;
   }
-  void note_response(const Response& response) {
+  void record_response(const Response& response) {
     result_.status = static_cast<std::uint16_t>(response.head.status);
     result_.is_replay = response.repeat == "replayed";
   }
 
-  // A call that has joined a turn is part of that turn, so it gets no entry of its own. An adapter's calls
-  // never join a turn.
+  // Called before the request is sent to this node's app. A call that has joined a turn is part of that turn,
+  // so it gets no entry of its own. An adapter's calls never join a turn.
   Next on_app() override {
-    is_here_ = request_.endpoint == nullptr || request_.endpoint->joins == Endpoint::Joins::never ||
-               !request_.here_only;
+    is_served_here_ = request_.endpoint == nullptr || request_.endpoint->joins == Endpoint::Joins::never ||
+                      !request_.here_only;
     return Next::go;
   }
 
+  // Called before a routing decision is carried out.
   Next on_action(const forward::Action& action) override {
-    if (std::holds_alternative<forward::SendToPeer>(action)) is_here_ = false;
+    if (std::holds_alternative<forward::SendToPeer>(action)) is_served_here_ = false;
     return Next::go;
   }
 
   Next on_response(Response& response) override {
-    if (request_.metadata.is_state_call) note_response(response);
+    if (request_.metadata.is_state_call) record_response(response);
     return Next::go;
   }
 
+  // Called when ringside sends an error of its own, or aborts the response.
   void on_error(int status, std::string_view name) override {
     const api::CodeRow* const row = api::find_row(name);
     result_.error = row != nullptr ? row->name : "aborted";
     if (status != 0) result_.status = static_cast<std::uint16_t>(status);
     if (row != nullptr && row->code == api::Code::state_not_stored) result_.has_changed = false;
-    if (row != nullptr && row->code == api::Code::not_owner) is_here_ = false;  // the owner will record it
+    if (row != nullptr && row->code == api::Code::not_owner)
+      is_served_here_ = false;  // the owner will record it
   }
 
+  // Called when the request has ended.
   void on_end() override {
-    if (std::exchange(is_here_, false)) record();
+    if (std::exchange(is_served_here_, false)) add_history_entry();
     result_ = {};
   }
 
  private:
-  void record() {
+  void add_history_entry() {
     const bool is_unchanged = result_.has_changed == false;
     if (request_.metadata.is_long_poll && is_unchanged) return;
     const std::string_view target = request_.http().target;
     obs::RecentTurn& turn = context_.load->recent_turns.add(request_.key, request_.is_read() && is_unchanged);
     turn.ended = Clock::now();
     turn.took = turn.ended - exchange_.started();
-    turn.waited = timing_.waited(turn.ended);
+    turn.waited = timing_.time_waited(turn.ended);
     turn.result = result_;
     turn.kind = request_.kind();
     turn.method.assign(request_.http().method);
@@ -89,17 +94,18 @@ class HistoryStage final : public Stage {
   }
 
   const TimingStage& timing_;
-  bool is_here_ = false;
-  bool sets_value_ = false;
+  bool is_served_here_ = false;
+  bool sets_value_ = false;  // the committed change writes a value, rather than deleting or keeping it
   obs::TurnResult result_;
 };
 
 // Writes the access log line for a delivery or a ConnectionEvent, at the member that starts the
 // request. Client requests are logged by ClientRequest instead, because many of them never get an exchange.
-class OwnLogStage final : public Stage {
+class InternalRequestLogStage final : public Stage {
  public:
   using Stage::Stage;
 
+  // Called first, with where the request came from.
   void on_source(RequestSource source) override {
     record_ = context_.access_log.begin(request_.http(), nullptr, context_.rng);
     if (!record_) return;
@@ -107,33 +113,36 @@ class OwnLogStage final : public Stage {
     AccessRecord::Subject& subject = record_->subject;
     subject.kind = request_.kind();
     subject.key = {request_.key, routes.may_be_secret(request_.key)};
-    subject.sender = {std::string(source.own->sender), routes.may_be_secret(source.own->sender)};
+    subject.sender = {std::string(source.internal_request->sender),
+                      routes.may_be_secret(source.internal_request->sender)};
     subject.request_id = request_.metadata.request_id;
     if (subject.kind != obs::RequestKind::alarm) subject.message_id = request_.metadata.delivery;
     if (request_.event) subject.connection = request_.event->connection;
-    record_->request_body(source.own->body.size());
-    end_ = AccessRecord::End::cut;
+    record_->request_body(source.internal_request->body.size());
+    how_ended_ = AccessRecord::End::cut;
   }
 
   Next on_response(Response& response) override {
     if (record_) record_->reply(response.head);
-    end_ = AccessRecord::End::whole;
+    how_ended_ = AccessRecord::End::whole;
     return Next::go;
   }
 
+  // Called when ringside sends an error of its own, or aborts the response.
   void on_error(int status, std::string_view name) override {
     if (record_ && status != 0) record_->fail(status, name);
-    end_ = status != 0 ? AccessRecord::End::whole : AccessRecord::End::cut;
+    how_ended_ = status != 0 ? AccessRecord::End::whole : AccessRecord::End::cut;
   }
 
+  // Called when the request has ended.
   void on_end() override {
     if (record_) record_->reply_body(exchange_.reply_bytes());
-    context_.access_log.end(record_, end_);
+    context_.access_log.end(record_, how_ended_);
   }
 
  private:
   std::unique_ptr<AccessRecord> record_;  // null: this request was not sampled
-  AccessRecord::End end_ = AccessRecord::End::cut;
+  AccessRecord::End how_ended_ = AccessRecord::End::cut;
 };
 
 }  // namespace ringside::worker

@@ -3,6 +3,8 @@
 // the client may use the key at once (decisions/0092).
 //
 // Pinning a key makes its requests come to this node, even if the hash ring names another owner.
+//
+// A stage is request middleware.
 #pragma once
 
 #include <boost/asio/post.hpp>
@@ -29,96 +31,102 @@ class LearnStage final : public Stage {
     const routes::CompiledRule* const route =
         request_.route != nullptr ? request_.route : context_.routes.back().find(request_.http(), values);
     if (route == nullptr || route->learn.empty()) {
-      warn("the route has no `learn` on this member; give all members the same routes");
+      warn_not_learned("the route has no `learn` on this member; give all members the same routes");
       return Next::go;
     }
-    search_ = std::make_shared<Search>(response.head, route->learn);
-    if (read({}, response.end) == Next::stop) return Next::stop;
-    if (is_waiting() || !search_->learner.is_done()) exchange_.divert(this);
-    if (!is_waiting()) return Next::go;
+    search_ = std::make_shared<KeySearch>(response.head, route->learn);
+    if (scan_for_keys({}, response.end) == Next::stop) return Next::stop;
+    if (awaits_confirmation() || !search_->learner.is_done()) exchange_.divert(this);
+    if (!awaits_confirmation()) return Next::go;
     search_->pending_head = {response.end, response.repeat};
     forwarding_.response_waits();
     exchange_.set_timer();
     return Next::stop;
   }
 
+  // Returns how many response bytes this stage is holding back, for backpressure.
   [[nodiscard]] std::optional<std::size_t> backlog() const override {
-    return is_waiting() ? std::optional(search_->body.size()) : std::nullopt;
+    return awaits_confirmation() ? std::optional(search_->body.size()) : std::nullopt;
   }
 
   Next on_response_body(std::string_view data) override {
-    if (read(data, false) == Next::stop) return Next::stop;
-    if (is_waiting()) search_->body += data;
+    if (scan_for_keys(data, false) == Next::stop) return Next::stop;
+    if (awaits_confirmation()) search_->body += data;
     return delay_or_pass();
   }
 
   Next on_response_end(const http::Trailers& trailers) override {
-    if (read({}, true) == Next::stop) return Next::stop;
-    if (is_waiting()) search_->trailers.emplace().assign(trailers);
+    if (scan_for_keys({}, true) == Next::stop) return Next::stop;
+    if (awaits_confirmation()) search_->trailers.emplace().assign(trailers);
     return delay_or_pass();
   }
 
+  // Called when the response body is cut off.
   Next on_response_broken() override {
     search_->is_broken = true;
     return delay_or_pass();
   }
 
+  // Called when routing gives up, and may rewrite the error.
   void on_failure(forward::Failure why, api::Problem& problem) override {
-    if (why == forward::Failure::not_stored && is_waiting())
+    if (why == forward::Failure::not_stored && awaits_confirmation())
       problem.detail = "the app responded, but the owner of the new key did not confirm it in time";
   }
 
+  // Called when the request has ended.
   void on_end() override {
     search_.reset();
-    access_guards_.clear();
+    pin_guards_.clear();
   }
 
  private:
-  struct Search {
-    Search(const http::ResponseHead& of, std::span<const routes::Key> templates)
+  // The search for keys in one response.
+  struct KeySearch {
+    KeySearch(const http::ResponseHead& of, std::span<const routes::Key> templates)
         : head(of), learner(templates, head.get()) {}
 
     OwnedResponseHead head;
     routes::Learner learner;
     std::size_t unconfirmed = 0;  // keys whose owners have not confirmed the pin yet
     // The part of the response that is being held back.
-    struct Head {
+    struct HeldHead {
       bool end;
       std::string_view repeat;
     };
-    std::optional<Head> pending_head;
+    std::optional<HeldHead> pending_head;
     std::string body;
     std::optional<http::OwnedTrailers> trailers;
-    bool is_broken = false;
+    bool is_broken = false;  // the app's response was cut off
   };
 
-  [[nodiscard]] bool is_waiting() const { return search_ && search_->unconfirmed > 0; }
+  [[nodiscard]] bool awaits_confirmation() const { return search_ && search_->unconfirmed > 0; }
 
+  // Returns Next::stop while the response must be held back.
   Next delay_or_pass() {
-    if (is_waiting()) return Next::stop;
+    if (awaits_confirmation()) return Next::stop;
     if (search_->learner.is_done()) exchange_.divert(nullptr);  // long bodies need not pass through memory
     return Next::go;
   }
 
   // Returns Next::stop if the request has ended.
-  Next read(std::string_view piece, bool is_last) {
+  Next scan_for_keys(std::string_view piece, bool is_last) {
     if (search_->learner.is_done()) return Next::go;
     for (auto& [index, found, text] : search_->learner.read(piece, is_last)) {
-      if (found == routes::Found::bad) warn(text);
+      if (found == routes::Found::bad) warn_not_learned(text);
       // Do not learn the request's own key from a redirect: a login redirect may echo an id that the client
       // made up.
       if (search_->head.get().status >= 300 && text == request_.key) continue;
-      if (found == routes::Found::yes && hold(std::move(text)) == Next::stop) return Next::stop;
+      if (found == routes::Found::yes && pin_and_announce(std::move(text)) == Next::stop) return Next::stop;
     }
     return Next::go;
   }
 
   // Pins the key to this node, and announces that to the key's owner if necessary.
-  Next hold(std::string key) {
+  Next pin_and_announce(std::string key) {
     keys::KeyService& service = *context_.key_service;
     const ownership::Member owner = place_of(context_, key, ring::fingerprint32(key), {}, {}).member;
     bool is_new = false, is_taken = false;
-    const auto may_enter = [&](ownership::Pin& pin) {
+    const auto may_pin = [&](ownership::Pin& pin) {
       const ownership::Holder known = pin.holder(Clock::now());
       is_new = !known.here;
       is_taken = !known.is_hint && api::is_serving_holder(*context_.view, known.member);
@@ -126,10 +134,10 @@ class LearnStage final : public Stage {
       if (is_new) pin.set_unannounced(owner.address != context_.self_address);
       return true;
     };
-    if (!access_guards_.emplace_back(service).acquire(key, ownership::PinUse::request, may_enter))
-      return on_result(is_taken ? ownership::Announced::taken : ownership::Announced::full,
-                       context_.view->name);
-    access_guards_.back().accept(request_.metadata.pin_time);
+    if (!pin_guards_.emplace_back(service).acquire(key, ownership::PinUse::request, may_pin))
+      return on_announcement_result(is_taken ? ownership::Announced::taken : ownership::Announced::full,
+                                    context_.view->name);
+    pin_guards_.back().accept(request_.metadata.pin_time);
     // The request's own key needs no announcement if it is already pinned here. Any other key may still be
     // unconfirmed, even if it is pinned here.
     if ((!is_new && key == request_.key) ||
@@ -141,7 +149,7 @@ class LearnStage final : public Stage {
                          name = std::string(owner.name)](ownership::Announced result) {
       if (search.expired()) return;  // the request has ended, and this stage may be gone
       --search_->unconfirmed;
-      if (on_result(result, name) == Next::go && !is_waiting()) pass_on();
+      if (on_announcement_result(result, name) == Next::go && !awaits_confirmation()) release_response();
     };
     context_.control->announce(
         key, [key, is_new, resume, &service, &io = context_.io](ownership::Announced result) {
@@ -158,17 +166,18 @@ class LearnStage final : public Stage {
     return Next::go;
   }
 
-  Next on_result(ownership::Announced result, std::string_view member) {
+  Next on_announcement_result(ownership::Announced result, std::string_view member) {
     if (result == ownership::Announced::known) return Next::go;
     if (result == ownership::Announced::taken) {
-      warn("the response names a key that is pinned to another member or has a turn running there");
+      warn_not_learned(
+          "the response names a key that is pinned to another member or has a turn running there");
     } else if (result == ownership::Announced::full) {
       api::Problem problem = too_many_keys(member);
-      warn(problem.detail);
+      warn_not_learned(problem.detail);
       problem.code = api::Code::app_error;
       problem.detail = "the app created a key, but " + problem.detail;
       return forwarding_.has_response() ? act(forward::Abort{}) : answer(std::move(problem));
-    } else if (context_.unannounced_keys.due(Clock::now())) {
+    } else if (context_.unannounced_key_log.due(Clock::now())) {
       obs::log(obs::Level::warn, "key_not_announced",
                {{"owner", member},
                 {"meaning", "other members may not find a new key until the ring changes"},
@@ -178,13 +187,14 @@ class LearnStage final : public Stage {
   }
 
   // The key is not logged, because it may be a session secret.
-  void warn(std::string_view cause) {
-    if (context_.unlearned_keys.due(Clock::now()))
+  void warn_not_learned(std::string_view cause) {
+    if (context_.unlearned_key_log.due(Clock::now()))
       obs::log(obs::Level::warn, "key_not_learned",
                {{"cause", cause}, {"request_id", request_.metadata.request_id}});
   }
 
-  void pass_on() {
+  // Passes on the part of the response that was held back.
+  void release_response() {
     const auto search = search_;  // keeps the search alive if the request ends below
     exchange_.divert(nullptr);
     if (const auto pending = std::exchange(search->pending_head, std::nullopt)) {
@@ -201,8 +211,8 @@ class LearnStage final : public Stage {
     exchange_.attempt().more_reply();
   }
 
-  std::shared_ptr<Search> search_;           // null before the response
-  std::list<keys::PinGuard> access_guards_;  // keep the named keys pinned until the response ends
+  std::shared_ptr<KeySearch> search_;     // null before the response
+  std::list<keys::PinGuard> pin_guards_;  // keep the named keys pinned until the response ends
 };
 
 }  // namespace ringside::worker

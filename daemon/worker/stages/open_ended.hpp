@@ -5,6 +5,9 @@
 // While the key's last turn (a request with exclusive use of the key) is still running at the former owner,
 // new events come from that member's app. So event streams and long polls are still served there (these are
 // called handoff requests), and are ended again when the key is released.
+//
+// A stage is request middleware. A view is a snapshot of the cluster's members and hash ring. A pin keeps a
+// key on the member whose app serves it, even if the hash ring names another owner.
 #pragma once
 
 #include "daemon/worker/request/grpc.hpp"
@@ -18,9 +21,9 @@ class OpenEndedStage final : public Stage {
   OpenEndedStage(HttpExchange& exchange, AffinityStage& affinity, TunnelStage& tunnel)
       : Stage(exchange), affinity_(affinity), tunnel_(tunnel) {}
 
-  // The worker calls depart() and end_if_moved() for the stages in Context::open_ended. A tunnel that only
-  // passes through this node does not need its app, and lasts until the drain's deadline.
-  void depart() {
+  // The worker calls end_for_drain() and end_if_moved() for the stages in Context::open_ended. A tunnel that
+  // only passes through this node does not need its app, and lasts until the drain's deadline.
+  void end_for_drain() {
     if (request_.calls(&Endpoint::is_poll)) return end_poll();
     if (forwarding_.at_app()) close_tunnel();
   }
@@ -32,7 +35,7 @@ class OpenEndedStage final : public Stage {
     const forward::Facts facts = exchange_.facts();
     const forward::Peer owner = facts.cluster.owner;
     const bool has_lost_key = affinity_.has_lost_key(owner.address);
-    if (affinity_.uses_pin() && !has_lost_key && !release_) return;
+    if (affinity_.uses_pin() && !has_lost_key && !release_watch_) return;
     const bool has_owner = !owner.address.empty();
     if (!has_lost_key && has_owner && owner.address == forwarding_.routing().owner_address()) return;
     // If the key has no owner, the app goes on serving it, unless this node drains as the last member or is
@@ -40,11 +43,12 @@ class OpenEndedStage final : public Stage {
     if (!has_owner && facts.cluster.joined && context_.view->drain.state == api::DrainState::none) return;
 
     if (forwarding_.is<forward::Tunnel>())
-      return has_owner ? tunnel_.close(TunnelStage::Why::moved) : close_tunnel();
+      return has_owner ? tunnel_.close(TunnelStage::CloseReason::moved) : close_tunnel();
     if (forwarding_.has_response()) return exchange_.act(forwarding_.cut());
     if (!forwarding_.is<forward::Attempting>()) return;  // a waiting request is rerouted when it wakes
     exchange_.attempt().cancel();
-    if (release_ && request_.is_event_stream()) return void(affinity_.deny_key());  // the owner restarts it
+    if (release_watch_ && request_.is_event_stream())
+      return void(affinity_.answer_not_owner());  // the owner restarts it
     if (!has_owner)  // key_moved, because the error `draining` promises that no app has got the request
       return exchange_.answer({.code = api::Code::key_moved,
                                .detail = facts.cluster.joined
@@ -59,15 +63,17 @@ class OpenEndedStage final : public Stage {
                       "the key has moved to " + std::string(has_lost_key ? "another member" : owner.name)});
   }
 
+  // Called before the request is routed.
   Next on_start() override {
     view_index_ = context_.view->index;
     if (request_.metadata.is_long_poll && !request_.is_own()) add_to_open_ended();
     return Next::go;
   }
 
+  // Called before the request is sent to this node's app.
   Next on_app() override {
-    if (index_ && !release_ && affinity_.is_handoff() && !request_.metadata.is_state_call)
-      release_ = std::make_unique<ReleaseWatch>(*this);
+    if (list_index_ && !release_watch_ && affinity_.is_handoff() && !request_.metadata.is_state_call)
+      release_watch_ = std::make_unique<ReleaseWatch>(*this);
     return Next::go;
   }
 
@@ -75,19 +81,20 @@ class OpenEndedStage final : public Stage {
     if (response.end) return Next::go;
     const std::string_view type = response.notes.content_type;
     const bool events = http::is_event_stream(type), grpc = is_grpc_type(type);
-    const bool measured = response.head.framing.kind == http::BodyKind::length;
+    const bool has_length = response.head.framing.kind == http::BodyKind::length;
     response.is_endless = events || grpc;
     // Clients only reconnect for a GET. Events in response to a POST, as in a chat API, are one finite
     // response.
-    const bool is_repeated = events && !measured && request_.http().method == "GET";
-    ending_ = grpc ? Ending::grpc_status : is_repeated ? Ending::anywhere : Ending::abort;
+    const bool client_reconnects = events && !has_length && request_.http().method == "GET";
+    ending_ = grpc ? Ending::grpc_status : client_reconnects ? Ending::anywhere : Ending::abort;
     if (response.head.status != 101 && ending_ != Ending::anywhere) return Next::go;
     // The key may have moved while the app was preparing the response headers.
-    if (!index_ && context_.view->index != view_index_) check_.after({});
+    if (!list_index_ && context_.view->index != view_index_) move_check_timer_.after({});
     add_to_open_ended();
     return Next::go;
   }
 
+  // Called before a routing decision is carried out.
   Next on_action(const forward::Action& action) override {
     if (!std::holds_alternative<forward::EndEarly>(action)) return Next::go;
     if (forwarding_.is<forward::Tunnel>()) {
@@ -102,15 +109,16 @@ class OpenEndedStage final : public Stage {
     return Next::stop;
   }
 
+  // Called when the request has ended.
   void on_end() override {
-    if (!index_) return;
-    check_.cancel();
-    release_.reset();
+    if (!list_index_) return;
+    move_check_timer_.cancel();
+    release_watch_.reset();
     auto& all = context_.open_ended;
-    all[*index_] = all.back();
-    all[*index_]->index_ = index_;
+    all[*list_index_] = all.back();
+    all[*list_index_]->list_index_ = list_index_;
     all.pop_back();
-    index_.reset();
+    list_index_.reset();
   }
 
  private:
@@ -131,16 +139,17 @@ class OpenEndedStage final : public Stage {
     void watch() { guard_.watch(stage_.request_.key, {}); }
     void on_granted(keys::StateSnapshot&&) override {}
     void on_store_unavailable() override {}
+    // Called when the key table ends the watch.
     void on_settled(const keys::Settled&) override {
       watch();
-      stage_.check_.after({});
+      stage_.move_check_timer_.after({});
     }
 
     OpenEndedStage& stage_;
     keys::AccessGuard guard_{*stage_.context_.access_guards, *this};
   };
 
-  void close_tunnel() { tunnel_.close(TunnelStage::Why::draining); }
+  void close_tunnel() { tunnel_.close(TunnelStage::CloseReason::draining); }
 
   // Ends a waiting poll (Endpoint::is_poll) that passes through this node, because it would delay the node's
   // exit. The member that made the call then retries it.
@@ -152,18 +161,18 @@ class OpenEndedStage final : public Stage {
   }
 
   void add_to_open_ended() {
-    if (index_) return;
-    index_ = context_.open_ended.size();
+    if (list_index_) return;
+    list_index_ = context_.open_ended.size();
     context_.open_ended.push_back(this);
   }
 
   AffinityStage& affinity_;
   TunnelStage& tunnel_;
-  std::optional<std::size_t> index_;       // this stage's position in Context::open_ended
-  std::unique_ptr<ReleaseWatch> release_;  // null: this has not been a handoff request
+  std::optional<std::size_t> list_index_;        // this stage's position in Context::open_ended
+  std::unique_ptr<ReleaseWatch> release_watch_;  // null: this has not been a handoff request
   Ending ending_ = Ending::abort;
   std::uint64_t view_index_ = 0;  // View::index at the start of the request
-  net::Timer check_{context_.timers, [this] { end_if_moved(); }};
+  net::Timer move_check_timer_{context_.timers, [this] { end_if_moved(); }};
 };
 
 }  // namespace ringside::worker

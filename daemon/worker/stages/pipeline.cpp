@@ -33,6 +33,7 @@ struct TurnStages {
   SmallBodyStage small_body;
 };
 
+// Owns all the stages of one exchange.
 class Stages {
  public:
   explicit Stages(HttpExchange& exchange) : exchange_(exchange) {}
@@ -60,11 +61,12 @@ class Stages {
       context.adapter->choose_stages(feature_stages_);
     return std::tuple{
         // These stages act at every member that the request passes.
-        request.is_own() && is_for_app && context.access_log.is_on() ? &own_log_ : nullptr,
+        request.is_own() && is_for_app && context.access_log.is_on() ? &internal_log_ : nullptr,
         &feature_fields_,
         feature_stages_.at(first),
-        context.spans != nullptr && (request.endpoint == nullptr || request.endpoint->is_traced) ? &trace()
-                                                                                                 : nullptr,
+        context.spans != nullptr && (request.endpoint == nullptr || request.endpoint->is_traced)
+            ? &trace_stage()
+            : nullptr,
         &timing_,
         &admission_,
         &slow_client_,
@@ -72,15 +74,15 @@ class Stages {
         &affinity_,
         !request.http().upgrade.empty() ? &tunnel_ : nullptr,
         sessions_.is_needed() ? &sessions_ : nullptr,
-        has_offers ? &offer() : nullptr,
+        has_offers ? &offer_stage() : nullptr,
         &report_,
         &waits_,
         // Most of the stages below act only at the serving member, but that member is not known yet.
-        has_turn || HistoryStage::records_call(request) ? &history_ : nullptr,
+        has_turn || HistoryStage::should_record_call(request) ? &history_ : nullptr,
         feature_stages_.at(after_routing),
         feature_stages_.at(before_call),
-        request.metadata.is_state_call ? &state_api() : nullptr,
-        metadata.learns ? &learn() : nullptr,
+        request.metadata.is_state_call ? &state_api_stage() : nullptr,
+        metadata.learns ? &learn_stage() : nullptr,
         is_for_app ? &app_ : nullptr,
         has_turn || slot_awaits_body ? &turn_stages().small_body : nullptr,
         feature_stages_.at(before_turn),
@@ -92,32 +94,33 @@ class Stages {
 
  private:
   TurnStages& turn_stages() {
-    if (!turn_) turn_ = std::make_unique<TurnStages>(exchange_, affinity_, waits_, timing_, history_);
-    return *turn_;
+    if (!turn_stages_)
+      turn_stages_ = std::make_unique<TurnStages>(exchange_, affinity_, waits_, timing_, history_);
+    return *turn_stages_;
   }
 
   // Returns the turn's time limit if this request has its key's turn and others are waiting for it.
   [[nodiscard]] std::optional<Millis> contended_turn_length() const {
-    if (!turn_ || !turn_->turn.blocks_others()) return std::nullopt;
-    return turn_->turn.length_of_turn();
+    if (!turn_stages_ || !turn_stages_->turn.blocks_others()) return std::nullopt;
+    return turn_stages_->turn.length_of_turn();
   }
 
-  StateApiStage& state_api() {
+  StateApiStage& state_api_stage() {
     if (!state_api_) state_api_ = std::make_unique<StateApiStage>(exchange_, timing_, history_.result());
     return *state_api_;
   }
 
-  OfferStage& offer() {
+  OfferStage& offer_stage() {
     if (!offer_) offer_ = std::make_unique<OfferStage>(exchange_, affinity_.offers());
     return *offer_;
   }
 
-  LearnStage& learn() {
+  LearnStage& learn_stage() {
     if (!learn_) learn_ = std::make_unique<LearnStage>(exchange_);
     return *learn_;
   }
 
-  TraceStage& trace() {
+  TraceStage& trace_stage() {
     if (!trace_) trace_ = std::make_unique<TraceStage>(exchange_, timing_);
     return *trace_;
   }
@@ -136,9 +139,9 @@ class Stages {
   WaitsStage waits_{exchange_};
   AppStage app_{exchange_};
   HistoryStage history_{exchange_, timing_};
-  OwnLogStage own_log_{exchange_};
-  std::unique_ptr<TurnStages> turn_;
-  // Declared after turn_, because its stages may refer to that.
+  InternalRequestLogStage internal_log_{exchange_};
+  std::unique_ptr<TurnStages> turn_stages_;
+  // Declared after turn_stages_, because its stages may refer to that.
   FeatureStages feature_stages_{exchange_, [this]() -> TurnStage& { return turn_stages().turn; }};
   std::unique_ptr<StateApiStage> state_api_;
   std::unique_ptr<OfferStage> offer_;
@@ -146,6 +149,7 @@ class Stages {
   std::unique_ptr<TraceStage> trace_;
 };
 
+// Makes a function that calls this hook on a stage.
 #define HOOK(call) [&](auto& stage) { return stage.call; }
 
 // Calls hooks through each stage's final type, so that the compiler drops empty hooks (decisions/0086).
@@ -154,56 +158,64 @@ class TypedPipeline final : public Pipeline {
   using Pipeline::Pipeline;
 
   void read_route(const Route& route, const Client& client) override {
-    stages_.sessions().read_ids(route, client);
+    stages_.sessions().read_session_ids(route, client);
   }
 
+  // The first hook of each request, so it chooses the stages. The other hooks only pass their event on.
   void on_source(RequestSource source) override {
-    chosen_ = stages_.choose(context_, request_);
-    in_order(HOOK(on_source(source)));
+    chosen_stages_ = stages_.choose(context_, request_);
+    call_in_order(HOOK(on_source(source)));
   }
-  Next on_start() override { return in_order(HOOK(on_start())); }
-  void on_facts(forward::Facts& facts) override { in_order(HOOK(on_facts(facts))); }
-  Next on_app() override { return in_order(HOOK(on_app())); }
-  void on_send(UpstreamHead& head) override { in_order(HOOK(on_send(head))); }
-  void on_forward(UpstreamHead& head) override { in_order(HOOK(on_forward(head))); }
-  Next on_body(std::string_view data) override { return in_order(HOOK(on_body(data))); }
-  Next on_body_end() override { return in_order(HOOK(on_body_end())); }
-  Next on_timeout(const forward::Facts& facts) override { return in_order(HOOK(on_timeout(facts))); }
+  Next on_start() override { return call_in_order(HOOK(on_start())); }
+  void on_facts(forward::Facts& facts) override { call_in_order(HOOK(on_facts(facts))); }
+  // Called before the request is sent to this node's app.
+  Next on_app() override { return call_in_order(HOOK(on_app())); }
+  void on_send(UpstreamHead& head) override { call_in_order(HOOK(on_send(head))); }
+  void on_forward(UpstreamHead& head) override { call_in_order(HOOK(on_forward(head))); }
+  Next on_body(std::string_view data) override { return call_in_order(HOOK(on_body(data))); }
+  Next on_body_end() override { return call_in_order(HOOK(on_body_end())); }
+  Next on_timeout(const forward::Facts& facts) override { return call_in_order(HOOK(on_timeout(facts))); }
   Next on_unreachable(const std::string& why, bool nobody_listens) override {
-    return in_order(HOOK(on_unreachable(why, nobody_listens)));
+    return call_in_order(HOOK(on_unreachable(why, nobody_listens)));
   }
-  void on_half_close() override { in_order(HOOK(on_half_close())); }
-  void on_client_left(std::optional<Instant>& until) override { in_order(HOOK(on_client_left(until))); }
-  void on_failure(forward::Failure why, api::Problem& out) override { in_order(HOOK(on_failure(why, out))); }
-  void on_error(int status, std::string_view name) override { in_order(HOOK(on_error(status, name))); }
-  void on_error_fields(std::vector<http::Field>& fields) override { in_order(HOOK(on_error_fields(fields))); }
+  void on_half_close() override { call_in_order(HOOK(on_half_close())); }
+  void on_client_left(std::optional<Instant>& until) override { call_in_order(HOOK(on_client_left(until))); }
+  void on_failure(forward::Failure why, api::Problem& out) override {
+    call_in_order(HOOK(on_failure(why, out)));
+  }
+  void on_error(int status, std::string_view name) override { call_in_order(HOOK(on_error(status, name))); }
+  void on_error_fields(std::vector<http::Field>& fields) override {
+    call_in_order(HOOK(on_error_fields(fields)));
+  }
 
-  Next on_action(const forward::Action& action) override { return in_reverse(HOOK(on_action(action))); }
-  Next on_interim(http::ResponseHead& head) override { return in_reverse(HOOK(on_interim(head))); }
-  Next on_response(Response& response) override { return in_reverse(HOOK(on_response(response))); }
-  void on_trailers(http::Trailers& trailers) override { in_reverse(HOOK(on_trailers(trailers))); }
-  void on_endless(const http::Trailers* end) override { in_reverse(HOOK(on_endless(end))); }
-  void on_end() override { in_reverse(HOOK(on_end())); }
+  Next on_action(const forward::Action& action) override { return call_in_reverse(HOOK(on_action(action))); }
+  Next on_interim(http::ResponseHead& head) override { return call_in_reverse(HOOK(on_interim(head))); }
+  Next on_response(Response& response) override { return call_in_reverse(HOOK(on_response(response))); }
+  void on_trailers(http::Trailers& trailers) override { call_in_reverse(HOOK(on_trailers(trailers))); }
+  void on_endless_response(const http::Trailers* end) override {
+    call_in_reverse(HOOK(on_endless_response(end)));
+  }
+  void on_end() override { call_in_reverse(HOOK(on_end())); }
 
   Next resume(const Stage& after, Response& response) override {
-    bool is_above = false;
-    return in_reverse([&](auto& stage) {
-      if (is_above) return stage.on_response(response);
-      is_above = &stage == &after;
+    bool is_past_stage = false;
+    return call_in_reverse([&](auto& stage) {
+      if (is_past_stage) return stage.on_response(response);
+      is_past_stage = &stage == &after;
       return Next::go;
     });
   }
 
  private:
   Stages stages_{exchange_};
-  decltype(stages_.choose(context_, request_)) chosen_{};
-  static constexpr int count = std::tuple_size_v<decltype(chosen_)>;
+  decltype(stages_.choose(context_, request_)) chosen_stages_{};
+  static constexpr int stage_count = std::tuple_size_v<decltype(chosen_stages_)>;
 
-  Next in_order(const auto& hook) { return call<0, 1>(hook); }
-  Next in_reverse(const auto& hook) { return call<count - 1, -1>(hook); }
+  Next call_in_order(const auto& hook) { return call_from<0, 1>(hook); }
+  Next call_in_reverse(const auto& hook) { return call_from<stage_count - 1, -1>(hook); }
 
   template <int step>
-  [[gnu::always_inline]] static Next call_one(auto& stage, const auto& hook) {
+  [[gnu::always_inline]] static Next call_stage(auto& stage, const auto& hook) {
     if constexpr (std::is_void_v<decltype(hook(stage))>) {
       hook(stage);
       return Next::go;
@@ -212,17 +224,18 @@ class TypedPipeline final : public Pipeline {
     }
   }
   template <int step>
-  [[gnu::noinline]] static Next call_one(const FeatureStages::List& list, const auto& hook) {
+  [[gnu::noinline]] static Next call_stage(const FeatureStages::List& list, const auto& hook) {
     for (std::size_t i = 0; i < list.size(); ++i)
-      if (call_one<step>(*list[step > 0 ? i : list.size() - 1 - i], hook) == Next::stop) return Next::stop;
+      if (call_stage<step>(*list[step > 0 ? i : list.size() - 1 - i], hook) == Next::stop) return Next::stop;
     return Next::go;
   }
 
+  // Calls the hook on the stage at index `at`, and on the following ones in the direction `step`.
   template <int at, int step>
-  [[gnu::always_inline]] Next call(const auto& hook) {
-    if (auto* const stage = std::get<at>(chosen_))
-      if (call_one<step>(*stage, hook) == Next::stop) return Next::stop;
-    if constexpr (at + step >= 0 && at + step < count) return call<at + step, step>(hook);
+  [[gnu::always_inline]] Next call_from(const auto& hook) {
+    if (auto* const stage = std::get<at>(chosen_stages_))
+      if (call_stage<step>(*stage, hook) == Next::stop) return Next::stop;
+    if constexpr (at + step >= 0 && at + step < stage_count) return call_from<at + step, step>(hook);
     return Next::go;
   }
 };

@@ -1,5 +1,5 @@
-// Creates the pipeline of stages that each request passes through (exchange/stage.hpp). pipeline.cpp defines
-// their order.
+// Creates the pipeline of stages (middleware) that each request passes through. pipeline.cpp defines their
+// order.
 #pragma once
 
 #include "daemon/worker/exchange/stage.hpp"

@@ -1,6 +1,8 @@
 // Handles Idempotency-Key. The first response is stored together with its state change, and is replayed for
 // any retry. The app never sees the retry, so this node must check that the retry's Fingerprint matches the
 // original's.
+//
+// A turn is the exclusive right to handle a request for a key. A stage is request middleware.
 #pragma once
 
 #include "daemon/worker/stages/state.hpp"
@@ -12,14 +14,15 @@ namespace ringside::worker {
 // digest.
 class Replay final : Upstream {
  public:
-  using Send = std::function<void(WholeResponse)>;  // sends a stored response in place of the app's
+  using SendResponse = std::function<void(WholeResponse)>;  // sends a stored response in place of the app's
 
-  Replay(HttpExchange& exchange, const keys::Turn& turn, TimingStage& timing, Send send)
-      : exchange_(exchange), turn_(turn), timing_(timing), send_(std::move(send)) {}
+  Replay(HttpExchange& exchange, const keys::Turn& turn, TimingStage& timing, SendResponse send)
+      : exchange_(exchange), turn_(turn), timing_(timing), send_response_(std::move(send)) {}
 
   // Builds the response to store, and may change `replayable`. A response that arrived before the request
   // body was complete cannot be replayed, because there is no body digest to compare a retry with.
-  [[nodiscard]] keys::StoredResponsePtr record(WholeResponse& response, Replayable& replayable) const {
+  [[nodiscard]] keys::StoredResponsePtr make_stored_response(WholeResponse& response,
+                                                             Replayable& replayable) const {
     if (!exchange_.body_finished()) replayable = Replayable::stream;
     if (replayable == Replayable::yes &&
         std::cmp_greater(response.body.size(), context_.config.state.idempotency_max_response))
@@ -47,7 +50,8 @@ class Replay final : Upstream {
                              context_.key_service->now().wall + context_.config.state.idempotency_ttl});
   }
 
-  // Call before record() or replay(). The fingerprint gets the buffered body here, and the rest by add_body().
+  // Call before make_stored_response() or replay(). The fingerprint gets the buffered body here, and the rest
+  // by add_body().
   void begin() {
     if (fingerprint_) return;
     fingerprint_ = std::make_unique<Fingerprint>(exchange_.request().http(), turn_.request().repeat);
@@ -71,28 +75,29 @@ class Replay final : Upstream {
       return exchange_.accepted();
     }
     context_.metrics.replays.add();
-    if (auto refusal = validate(response ? response->head.get() : http::ResponseHead()))
+    if (auto refusal = replay_error(response ? response->head.get() : http::ResponseHead()))
       return exchange_.answer(std::move(*refusal));
     take_reply(response->head.get());
-    send_(std::move(*response));
+    send_response_(std::move(*response));
   }
 
  private:
-  [[nodiscard]] std::optional<api::Problem> validate(const http::ResponseHead& stored) const {
-    const auto not_kept = [](std::string detail, std::string_view remedy = {}) {
+  // Returns why the stored response cannot be replayed for this request, or nullopt if it can.
+  [[nodiscard]] std::optional<api::Problem> replay_error(const http::ResponseHead& stored) const {
+    const auto not_stored_error = [](std::string detail, std::string_view remedy = {}) {
       return api::Problem{
           .code = api::Code::response_not_stored, .detail = std::move(detail), .remedy = remedy};
     };
     if (turn_.snapshot()->response->response == keys::erased_response)
-      return not_kept("the stored response was erased with the key's state",
-                      "To run the request again, send it with a new Idempotency-Key.");
+      return not_stored_error("the stored response was erased with the key's state",
+                              "To run the request again, send it with a new Idempotency-Key.");
     const auto body = http::find(stored.fields, Fingerprint::body_field),
                why = http::find(stored.fields, repeat_field);
     if (!body && !why)
-      return not_kept("the stored response is corrupt",
-                      "Send a separate request to find out what the original one changed.");
+      return not_stored_error("the stored response is corrupt",
+                              "Send a separate request to find out what the original one changed.");
     if (http::find(stored.fields, Fingerprint::credentials_field) != fingerprint_->credentials())
-      return not_kept(
+      return not_stored_error(
           "this Idempotency-Key was already used for a request with different headers, which may be "
           "credentials",
           "Send the original headers when you retry, and use a new Idempotency-Key for a new request.");
@@ -100,13 +105,14 @@ class Replay final : Upstream {
       return api::Problem{api::Code::idempotency_mismatch,
                           "this Idempotency-Key was already used for a request with a different body"};
     if (!why) return std::nullopt;
-    return not_kept(*why == repeat_note(Replayable::stream)
-                        ? "the response was streamed, or arrived before the request body was complete"
-                        : "the response was larger than " +
-                              std::to_string(context_.config.state.idempotency_max_response) +
-                              " bytes (state.idempotency_max_response)");
+    return not_stored_error(*why == repeat_note(Replayable::stream)
+                                ? "the response was streamed, or arrived before the request body was complete"
+                                : "the response was larger than " +
+                                      std::to_string(context_.config.state.idempotency_max_response) +
+                                      " bytes (state.idempotency_max_response)");
   }
 
+  // The Upstream interface. The body is discarded, and its end triggers the replay.
   void send_body(std::string_view) override {}
   void send_end(const http::Trailers&) override {
     release();
@@ -121,7 +127,7 @@ class Replay final : Upstream {
   Context& context_ = exchange_.context();
   const keys::Turn& turn_;
   TimingStage& timing_;
-  Send send_;
+  SendResponse send_response_;
   std::unique_ptr<Fingerprint> fingerprint_;  // null: the response is not stored
 };
 

@@ -2,7 +2,7 @@
 // stalled upload holds neither. Only what fits in forward.retry.buffer is awaited (decisions/0078).
 //
 // A turn is the exclusive right to handle a request for a key. A slot is one of the app.max_concurrency
-// requests that the app may handle at a time.
+// requests that the app may handle at a time. A stage is request middleware.
 #pragma once
 
 #include "daemon/worker/stages/state.hpp"
@@ -12,23 +12,25 @@ namespace ringside::worker {
 class SmallBodyStage final : public Stage {
  public:
   SmallBodyStage(HttpExchange& exchange, const keys::Turn& turn, TimingStage& timing)
-      : Stage(exchange), turn_(turn), timing_(timing), timer_(context_.timers, [this] {
+      : Stage(exchange), turn_(turn), timing_(timing), stop_waiting_timer_(context_.timers, [this] {
           if (forwarding_.is<forward::AwaitingBody>()) static_cast<void>(stop_awaiting_body());
         }) {}
 
+  // Called before the request is sent to this node's app.
   Next on_app() override {
     if (exchange_.body_finished() || !turn_.is(keys::Turn::State::idle) || body_is_ready(Clock::now()))
       return Next::go;
     return await_body();
   }
 
-  // Calls stop_awaiting_body() through timer_, because the Downstream must not be re-entered from here.
+  // Called for each piece of the request body. Calls stop_awaiting_body() through stop_waiting_timer_,
+  // because the Downstream must not be re-entered from here.
   Next on_body(std::string_view) override {
     if (!forwarding_.is<forward::AwaitingBody>() || !body_is_ready(Clock::now())) return Next::go;
     if (exchange_.request_body().room() == 0)
-      timer_.after({});
-    else if (!timer_.pending())
-      timer_.after(limits::grpc_end_time);
+      stop_waiting_timer_.after({});
+    else if (!stop_waiting_timer_.pending())
+      stop_waiting_timer_.after(limits::grpc_end_time);
     return Next::go;
   }
 
@@ -36,12 +38,14 @@ class SmallBodyStage final : public Stage {
     return forwarding_.is<forward::AwaitingBody>() ? stop_awaiting_body() : Next::go;
   }
 
+  // Called when the request's timer fires.
   Next on_timeout(const forward::Facts& facts) override {
     return forwarding_.is<forward::AwaitingBody>() && body_is_ready(facts.now) ? stop_awaiting_body()
                                                                                : Next::go;
   }
 
-  void on_end() override { timer_.cancel(); }
+  // Called when the request has ended.
+  void on_end() override { stop_waiting_timer_.cancel(); }
 
  private:
   // Whether the turn can begin although the body is incomplete. It can once the buffer is full. A large body
@@ -67,13 +71,13 @@ class SmallBodyStage final : public Stage {
   }
 
   Next stop_awaiting_body() {
-    timer_.cancel();
+    stop_waiting_timer_.cancel();
     return act(forwarding_.body_ready(exchange_.facts()));
   }
 
   const keys::Turn& turn_;
   TimingStage& timing_;
-  net::Timer timer_;
+  net::Timer stop_waiting_timer_;
 };
 
 }  // namespace ringside::worker

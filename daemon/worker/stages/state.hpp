@@ -2,7 +2,7 @@
 //
 // A turn is the exclusive right to handle a request for a key. A delivery is a request that ringside has
 // stored and retries until it succeeds, such as a message or an alarm. A ConnectionEvent is a request that
-// tells the app about a connection that ringside holds for it.
+// tells the app about a connection that ringside holds for it. A stage is request middleware.
 #pragma once
 
 #include "daemon/keys/turn.hpp"
@@ -15,7 +15,7 @@
 namespace ringside::worker {
 
 // A ConnectionEvent gets effect_refused, because its feature would retry it after state_changed.
-[[nodiscard]] inline api::Problem value_changed_twice(const IncomingRequest& request) {
+[[nodiscard]] inline api::Problem value_changed_twice_error(const IncomingRequest& request) {
   return {.code = request.event ? api::Code::effect_refused : api::Code::state_changed,
           .detail = "the response sets the state, but a call from the same request has already changed it",
           .remedy =
@@ -30,6 +30,7 @@ namespace ringside::worker {
 }
 
 // A helper of TurnStage; not a stage itself.
+// Sends the key's value with the request, and extracts the change from the response.
 class TurnValue {
  public:
   using MaybeChange = Result<std::optional<keys::Change>, api::Problem>;
@@ -57,29 +58,29 @@ class TurnValue {
   [[nodiscard]] MaybeChange take_change(http::ResponseHead& head, http::Trailers& trailers, bool failed) {
     if (!has_state()) return std::optional<keys::Change>();
     const std::string_view why_not = why_no_change(head, failed);
-    auto calls = transaction_.seal();
+    auto api_change = transaction_.seal();
     if (!why_not.empty()) transaction_.release();
     StateFields fields;
     fields.read(head.fields);
     fields.read(trailers);
     remove_state_fields(exchange_, head.fields, why_not);
     remove_state_fields(exchange_, trailers, why_not);
-    if (!why_not.empty() || !(fields.any() || calls || request_.is_delivery()))
+    if (!why_not.empty() || !(fields.any() || api_change || request_.is_delivery()))
       return std::optional<keys::Change>();
 
     auto change = change_of(fields, context_.config.state.ttl, context_.key_service->now().wall);
-    if (const auto refused = change ? validate(*change) : change.error()) {
-      warn_of_field(exchange_, refused->name, "the response was rejected: the header " + refused->cause);
+    if (const auto refused = change ? refusal_of(*change) : change.error()) {
+      warn_about_header(exchange_, refused->name, "the response was rejected: the header " + refused->cause);
       return api::Problem{.code = api::Code::app_error,
                           .detail = std::string(refused->name) + " in the app's response " + refused->cause +
                                     "; nothing was stored",
                           .remedy = refused->remedy};
     }
-    if (calls && calls->value && change->value) return value_changed_twice(request_);
-    if (calls) keys::merge(*change, std::move(*calls));
+    if (api_change && api_change->value && change->value) return value_changed_twice_error(request_);
+    if (api_change) keys::merge(*change, std::move(*api_change));
     if (fields.ttl && !change->value && snapshot().value == nullptr)
-      warn_of_field(exchange_, "Ringside-State-TTL",
-                    "the key has no state, and the response does not set any");
+      warn_about_header(exchange_, "Ringside-State-TTL",
+                        "the key has no state, and the response does not set any");
     if (turn_.request().is_own_delivery)
       change->delivered = turn_.request().delivery;
     else if (turn_.request().delivery)
@@ -88,7 +89,7 @@ class TurnValue {
     change->span = timing_.span();
     if (!change->operations.empty())
       for (const auto& feature : *context_.features) feature->before_commit(request_, *change);
-    affinity_.note_change();
+    affinity_.record_state_change();
     return std::optional(std::move(*change));
   }
 
@@ -113,7 +114,7 @@ class TurnValue {
   // only log a warning.
   [[nodiscard]] std::optional<api::Problem> validate_status(int status) const {
     if (status != 431 && status != 400 && status != 413) return std::nullopt;
-    const std::string note = note_on_size(status == 431);
+    const std::string note = head_size_hint(status == 431);
     if (note.empty()) return std::nullopt;
     const std::string detail = "the app rejected the request with " + std::to_string(status) + note;
     if (status == 431)
@@ -121,7 +122,7 @@ class TurnValue {
           .code = api::Code::app_error,
           .detail = detail,
           .remedy = "Raise the header size limit of the app's server, or keep the state smaller."};
-    if (context_.large_heads.due(Clock::now()))
+    if (context_.large_head_log.due(Clock::now()))
       obs::log(obs::Level::warn, "head_too_large",
                {{"cause", detail}, {"request_id", request_.metadata.request_id}});
     return std::nullopt;
@@ -130,16 +131,17 @@ class TurnValue {
   // Returns text for an error message if Ringside-State has pushed the request headers over one of
   // usual_head_limits, and otherwise an empty string. `is_431` means that the app responded with 431. In
   // that case the text is also returned if the value makes up at least an eighth of the headers.
-  [[nodiscard]] std::string note_on_size(bool is_431) const {
+  [[nodiscard]] std::string head_size_hint(bool is_431) const {
     if (!has_state()) return {};
     const http::RequestHead& head = exchange_.upstream_head().get();
-    std::size_t all = head.method.size() + head.target.size() + head.authority.size() + 24;
-    for (const auto& field : head.fields) all += field.name.size() + field.value.size() + 4;
+    std::size_t head_bytes = head.method.size() + head.target.size() + head.authority.size() + 24;
+    for (const auto& field : head.fields) head_bytes += field.name.size() + field.value.size() + 4;
     const std::size_t value = http::find(head.fields, http::Name::ringside_state).value_or("").size();
-    const bool crosses = std::ranges::any_of(
-        usual_head_limits, [&](std::size_t limit) { return all - value <= limit && all > limit; });
-    if (!crosses && !(is_431 && value >= all / 8)) return {};
-    return "; its headers were about " + std::to_string(all) + " bytes, " + std::to_string(value) +
+    const bool crosses_limit = std::ranges::any_of(usual_head_limits, [&](std::size_t limit) {
+      return head_bytes - value <= limit && head_bytes > limit;
+    });
+    if (!crosses_limit && !(is_431 && value >= head_bytes / 8)) return {};
+    return "; its headers were about " + std::to_string(head_bytes) + " bytes, " + std::to_string(value) +
            " of them in Ringside-State, which may be more than the app's server accepts";
   }
 
@@ -156,13 +158,14 @@ class TurnValue {
   }
 
  private:
+  // Whether the turn has the key's state, and the request is served by this node's app.
   [[nodiscard]] bool has_state() const {
     return turn_.has_state() && exchange_.forwarding().routing().local();
   }
   [[nodiscard]] const keys::StateSnapshot& snapshot() const { return *turn_.snapshot(); }
 
   // Returns the reason to refuse a well-formed change, if there is one.
-  [[nodiscard]] std::optional<RefusedField> validate(const keys::Change& change) const {
+  [[nodiscard]] std::optional<RefusedField> refusal_of(const keys::Change& change) const {
     if (request_.observes())
       return RefusedField{change.value   ? "Ringside-State"
                           : change.alarm ? "Ringside-Alarm"

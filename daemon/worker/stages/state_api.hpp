@@ -7,6 +7,7 @@
 //
 // An endpoint is an API call that ringside serves from the store, such as /v1/state. A turn is the exclusive
 // right to handle a request for a key. The entry member is the one that received the request from the client.
+// A stage is request middleware.
 #pragma once
 
 #include "daemon/worker/stages/timing.hpp"
@@ -17,10 +18,14 @@ namespace ringside::worker {
 class StateApiStage final : public Stage {
  public:
   StateApiStage(HttpExchange& exchange, TimingStage& timing, obs::TurnResult& result)
-      : Stage(exchange), timing_(timing), result_(result), timer_(context_.timers, [this] { resume(); }) {}
+      : Stage(exchange),
+        timing_(timing),
+        history_result_(result),
+        resume_timer_(context_.timers, [this] { resume_call(); }) {}
 
+  // Called before the request is routed.
   Next on_start() override {
-    if (request_.is_changing_call()) keep_body();
+    if (request_.is_changing_call()) buffer_whole_body();
     if (endpoint().serve_at_entry != nullptr) {
       endpoint().serve_at_entry(exchange_);
       return Next::stop;
@@ -55,45 +60,50 @@ class StateApiStage final : public Stage {
     return Next::go;
   }
 
+  // Called before the request is sent to this node's app.
   Next on_app() override {
-    enter_step();
+    enter_timing_step();
     if (scope_.transaction_id != 0 && !request_.is_read() && await_turn() == Next::stop) return Next::stop;
-    serve();
+    serve_call();
     return Next::stop;
   }
 
-  // A call gets its deduplication id when it is first forwarded. A call served at its entry member needs
-  // none, because it cannot be lost in flight.
+  // Called with the headers that are about to be sent to another member. A call gets its deduplication id
+  // when it is first forwarded. A call served at its entry member needs none, because it cannot be lost in
+  // flight.
   void on_forward(UpstreamHead& head) override {
     if (!request_.is_changing_call()) return;
     const forward::Routing& routing = forwarding_.routing();
     std::string& text = request_.metadata.call_id;
     if (text.empty()) {
-      own_id_ = context_.access_guards->call_slots().take(routing.key_hash(),
-                                                          context_.key_service->now().wall, context_.rng);
-      text = to_string(own_id_);
+      assigned_call_id_ = context_.access_guards->call_slots().take(
+          routing.key_hash(), context_.key_service->now().wall, context_.rng);
+      text = to_string(assigned_call_id_);
     }
     if (routing.executed_maybe()) text = to_string(call_id_of(exchange_));
     head.add("Ringside-Call-Id", text);
   }
 
-  // Resumes through a timer, because the Downstream must not be re-entered from here.
+  // Called for each piece of the request body. Resumes through a timer, because the Downstream must not be
+  // re-entered from here.
   Next on_body(std::string_view) override {
-    if (forwarding_.is<forward::AwaitingBody>() && exchange_.request_body().room() == 0) timer_.after({});
+    if (forwarding_.is<forward::AwaitingBody>() && exchange_.request_body().room() == 0)
+      resume_timer_.after({});
     return Next::go;
   }
 
   Next on_body_end() override {
-    if (forwarding_.at_app() && exchange_.attempt().active()) enter_step();
+    if (forwarding_.at_app() && exchange_.attempt().active()) enter_timing_step();
     if (!forwarding_.is<forward::AwaitingBody>()) return Next::go;
-    resume();
+    resume_call();
     return Next::stop;
   }
 
+  // Called when the request has ended.
   void on_end() override {
-    timer_.cancel();
+    resume_timer_.cancel();
     scope_ = {};
-    if (own_id_) context_.access_guards->call_slots().release(std::exchange(own_id_, {}));
+    if (assigned_call_id_) context_.access_guards->call_slots().release(std::exchange(assigned_call_id_, {}));
   }
 
  private:
@@ -105,24 +115,24 @@ class StateApiStage final : public Stage {
 
   // Buffers the whole body, because the call must be resent if the key moves or if its turn ends during the
   // upload.
-  void keep_body() {
+  void buffer_whole_body() {
     const auto most =
         std::max(static_cast<std::size_t>(context_.config.state.value_max), endpoint().body_max);
     exchange_.request_body().begin(exchange_.body_finished(), most + 1);
     exchange_.request_body().reserve(request_.http().framing);
   }
 
-  void serve() {
+  void serve_call() {
     const auto make = endpoint().make_call;
-    auto found = std::ranges::find(calls_, make, &decltype(calls_)::value_type::first);
-    if (found == calls_.end()) found = calls_.emplace(found, make, make(exchange_));
+    auto found = std::ranges::find(call_handlers_, make, &decltype(call_handlers_)::value_type::first);
+    if (found == call_handlers_.end()) found = call_handlers_.emplace(found, make, make(exchange_));
     scope_.span = timing_.span();
-    scope_.result = &result_;
+    scope_.result = &history_result_;
     found->second->serve(scope_);
   }
 
   // A change takes no turn. It waits for its body, and then for the store.
-  void enter_step() {
+  void enter_timing_step() {
     if (!request_.is_read()) timing_.enter(exchange_.body_finished() ? obs::Step::commit : obs::Step::body);
   }
 
@@ -139,7 +149,7 @@ class StateApiStage final : public Stage {
     if (state == State::committing) {
       forwarding_.key_awaited(Clock::now());
       exchange_.set_timer();
-      timer_.after(limits::commit_check_pause);
+      resume_timer_.after(limits::commit_check_pause);
       return Next::stop;
     }
     if (state != State::committed) return answer(turn_aborted(state));
@@ -149,21 +159,21 @@ class StateApiStage final : public Stage {
     return act(forwarding_.start(exchange_.facts()));
   }
 
-  void resume() {
-    timer_.cancel();
+  void resume_call() {
+    resume_timer_.cancel();
     const forward::Facts facts = exchange_.facts();
     act(forwarding_.is<forward::AwaitingBody>() ? forwarding_.body_ready(facts)
                                                 : forwarding_.key_free(facts));
   }
 
   TimingStage& timing_;
-  obs::TurnResult& result_;
+  obs::TurnResult& history_result_;
   CallScope scope_;
-  keys::OwnCallId own_id_;  // the id that this member has given the call
-  std::string turn_key_;    // storage for scope_.key
+  keys::OwnCallId assigned_call_id_;  // the id that this member has given the call
+  std::string turn_key_;              // storage for scope_.key
   // Each kind of call is created on first use, because thousands of exchanges may only ever be waiting polls.
-  std::vector<std::pair<decltype(Endpoint::make_call), std::unique_ptr<KeyCall>>> calls_;
-  net::Timer timer_;
+  std::vector<std::pair<decltype(Endpoint::make_call), std::unique_ptr<KeyCall>>> call_handlers_;
+  net::Timer resume_timer_;
 };
 
 }  // namespace ringside::worker

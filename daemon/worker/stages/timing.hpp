@@ -5,6 +5,8 @@
 // Every request passes through this stage, so it reads the clock only when the time is actually needed.
 //
 // The step `turn` is the wait for a key's turn (the exclusive right to handle a request for the key).
+//
+// A stage is request middleware.
 #pragma once
 
 #include "daemon/worker/exchange/http_exchange.hpp"
@@ -14,6 +16,7 @@ namespace ringside::worker {
 
 class TimingStage final : public Stage, TimedRequest {
  public:
+  // Is told when each step begins, and supplies the request's trace span.
   class Observer {
    public:
     virtual void on_step(obs::Step, Instant begins) = 0;
@@ -32,30 +35,33 @@ class TimingStage final : public Stage, TimedRequest {
   }
 
   // How long the request has waited for its turn and for the app to become available.
-  [[nodiscard]] Duration waited(Instant now) const {
+  [[nodiscard]] Duration time_waited(Instant now) const {
     const bool waits = step == obs::Step::turn || step == obs::Step::queue;
     return spent.turn + spent.queue + (waits ? now - since : Duration());
   }
 
+  // Ends the current step and begins the next.
   void enter(obs::Step next) {
     const bool needs_time = observer_ != nullptr || is_measured(step) || is_measured(next);
     enter(next, needs_time ? Clock::now() : since);
   }
 
+  // Called before the request is sent to this node's app.
   Next on_app() override {
     if (is_linked() || request_.metadata.is_state_call || request_.for_other_app) return Next::go;
     context_.load->at_app.push_back(*this);
-    counts = !request_.waits_for_events(context_);
+    awaits_counting = !request_.waits_for_events(context_);
     return Next::go;
   }
 
-  // Avoids reading the clock if the request has not waited, because it is then sent within microseconds of
-  // its start.
+  // Called with the headers that are about to be sent to this node's app. Avoids reading the clock if the
+  // request has not waited, because it is then sent within microseconds of its start.
   void on_send(UpstreamHead&) override {
     enter(obs::Step::app,
           step == obs::Step::routing && observer_ == nullptr ? exchange_.started() : Clock::now());
   }
 
+  // Called before a routing decision is carried out.
   Next on_action(const forward::Action& action) override {
     if (std::holds_alternative<forward::SendToPeer>(action)) leave_app(obs::Step::forward);
     if (std::holds_alternative<forward::Wait>(action)) await_owner();
@@ -66,16 +72,17 @@ class TimingStage final : public Stage, TimedRequest {
   // With `turn: body`, the turn lasts until the response ends, so the request is not counted until then.
   Next on_response(Response& response) override {
     enter(obs::Step::response);
-    if (counts && request_.metadata.turn != routes::TurnMode::body) count();
+    if (awaits_counting && request_.metadata.turn != routes::TurnMode::body) add_to_statistics();
     if (context_.config.observability.server_timing)
       response.head.fields.push_back({"Server-Timing", response.values.emplace_front(server_timing())});
     return Next::go;
   }
 
+  // Called when the request has ended.
   void on_end() override {
     observer_ = nullptr;
     enter(obs::Step::routing);
-    if (counts) count();
+    if (awaits_counting) add_to_statistics();
     unlink();
     spent = {};
   }
@@ -98,15 +105,16 @@ class TimingStage final : public Stage, TimedRequest {
     enter(obs::Step::turn);
   }
 
+  // Enters the step, and removes the request from the statistics of this node's app.
   void leave_app(obs::Step next) {
     enter(next);
-    counts = false;
+    awaits_counting = false;
     unlink();
   }
 
   // Skips requests that were rejected at once, because a flood of them would make a slow key look fast.
-  void count() {
-    counts = false;
+  void add_to_statistics() {
+    awaits_counting = false;
     const obs::KeyTimes times = spent.times();
     if (times.longest == Duration::zero()) return;
     if (spent.turn > Duration::zero()) context_.metrics.turn_wait_seconds.observe(spent.turn);

@@ -10,13 +10,15 @@
 // if it will be stored for an Idempotency-Key (replay.hpp), or if its gRPC status is still to come. If the
 // response turns out to be too large or a stream, buffering stops and the change is committed at once.
 //
-// With `turn: body`, a second guard (successor_) inherits the turn at the commit and holds it until the
+// With `turn: body`, a second guard (body_turn_guard_) inherits the turn at the commit and holds it until the
 // response ends, so that two streamed responses for one key do not interleave. If the client leaves, the
 // handler may keep running. The rest of the response is then read and discarded, for at most the length of a
 // turn.
 //
 // A delivery is a request that ringside has stored and retries until it succeeds, such as a message or an
-// alarm. Effects are the side effects that the app lists in its Ringside-Effects response header.
+// alarm. Effects are the side effects that the app lists in its Ringside-Effects response header. A stage is
+// request middleware. A condition is an additional requirement that must be met before the request gets its
+// turn.
 #pragma once
 
 #include "daemon/base/hex.hpp"
@@ -46,34 +48,38 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   }
   // Gives up the turn without a commit.
   void release() {
-    check_.cancel();
+    check_timer_.cancel();
     if (effects_) effects_->cancel();
     transaction_.release();
     guard_.release();
     turn_.released();
   }
 
+  // Whether this request holds the turn while others wait for it.
   [[nodiscard]] bool blocks_others() const {
     return (is_running() && guard_.has_waiting()) ||
-           (successor_.is_active() && forwarding_.has_response() && successor_.has_waiting());
+           (body_turn_guard_.is_active() && forwarding_.has_response() && body_turn_guard_.has_waiting());
   }
 
   // The longer of forward.timeout and the route's timeout, if the route has one.
   [[nodiscard]] Millis length_of_turn() const {
-    const Millis usual = context_.config.forward.timeout, own = request_.response_time(context_);
-    return own < limits::timeout_max ? std::max(own, usual) : usual;
+    const Millis default_timeout = context_.config.forward.timeout,
+                 route_timeout = request_.response_time(context_);
+    return route_timeout < limits::timeout_max ? std::max(route_timeout, default_timeout) : default_timeout;
   }
 
   // --- the request
 
+  // Called first, with where the request came from.
   void on_source(RequestSource source) override {
-    is_own_delivery_ = source.own != nullptr && source.own->is_own_delivery();
+    is_own_delivery_ = source.internal_request != nullptr && source.internal_request->is_own_delivery();
     make_condition_ = nullptr;
   }
 
+  // Called before the request is sent to this node's app.
   Next on_app() override {
-    if (turn_.is(State::idle) && acquire() == Next::stop) return Next::stop;
-    if (lasts_for_body() && !successor_.is_active()) successor_.inherit(guard_);
+    if (turn_.is(State::idle) && acquire_turn() == Next::stop) return Next::stop;
+    if (turn_lasts_for_body() && !body_turn_guard_.is_active()) body_turn_guard_.inherit(guard_);
     using enum keys::Turn::Start;
     switch (turn_.start()) {
       case run: return Next::go;
@@ -90,13 +96,14 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
         http::ResponseHead head;
         head.status = 204;
         context_.metrics.replays.add();
-        send_stored({OwnedResponseHead(head)});
+        send_stored_response({OwnedResponseHead(head)});
         break;
       }
     }
     return Next::stop;
   }
 
+  // Called with the headers that are about to be sent to this node's app.
   void on_send(UpstreamHead& head) override {
     turn_.sent(Clock::now());
     // The app's server would obey grpc-timeout by ending the stream, and so the turn, while the handler runs.
@@ -104,25 +111,27 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     // The response timeout counts from the last piece of the body, and a caller may set a long one. Without a
     // limit for the upload a client could hold its key indefinitely.
     if (!exchange_.body_finished())
-      check_.after(std::max(request_.response_time(context_), context_.config.forward.timeout));
+      check_timer_.after(std::max(request_.response_time(context_), context_.config.forward.timeout));
     else if (turn_.joins_others())
-      check_.after(limits::queued_grace);
+      check_timer_.after(limits::queued_grace);
     open_transaction(head);
     value_.add_to(head);
   }
 
+  // Called for each piece of the request body.
   Next on_body(std::string_view data) override {
     replay_.add_body(data);
     return Next::go;
   }
 
   Next on_body_end() override {
-    if (!gathers()) return Next::go;
+    if (!is_gathering()) return Next::go;
     if (pending_->has_ended()) return on_response_gathered();
     set_gather_timer();
     return Next::go;
   }
 
+  // Called when the request's timer fires.
   Next on_timeout(const forward::Facts& facts) override {
     // If the client's deadline has passed but not the turn's, the client gets an error and the turn goes on.
     const bool is_uploading = exchange_.body_room() > 0 && !request_.has_caller_timeout();
@@ -137,25 +146,29 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     if (is_running() && (exchange_.body_finished() || (!pending_ && exchange_.attempt().break_off_body())))
       until = end_of_turn(Clock::now());
     const bool is_replying = forwarding_.is<forward::Replying>();
-    if (until || !successor_.is_active() || !exchange_.attempt().active() || !exchange_.body_finished())
+    if (until || !body_turn_guard_.is_active() || !exchange_.attempt().active() || !exchange_.body_finished())
       return;
     if (!is_replying && !forwarding_.is<forward::AwaitingStore>()) return;
     until = Clock::now() + length_of_turn();
     if (!is_replying) return;
     exchange_.divert(this);
-    resume_.after({});  // the app's connection may be paused for the client; it must not be re-entered here
+    resume_timer_.after(
+        {});  // the app's connection may be paused for the client; it must not be re-entered here
   }
 
+  // Called before a routing decision is carried out.
   Next on_action(const forward::Action& action) override {
     // Another attempt takes a new turn.
-    if (successor_.is_active() && (leaves_app(action) || std::holds_alternative<forward::SendToApp>(action)))
-      successor_.release();
+    if (body_turn_guard_.is_active() &&
+        (leaves_app(action) || std::holds_alternative<forward::SendToApp>(action)))
+      body_turn_guard_.release();
     if (leaves_app(action)) release();
     return Next::go;
   }
 
+  // Called when routing gives up, and may rewrite the error.
   void on_failure(forward::Failure why, api::Problem& problem) override {
-    if (why == forward::Failure::not_stored && gathers())
+    if (why == forward::Failure::not_stored && is_gathering())
       problem.detail = "the app's response was not complete when the request timed out";
     if (why == forward::Failure::key_busy)
       if (const auto* former_owner =
@@ -167,16 +180,17 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
                  "the app of " + context_.view->name +
                      " responded, but the key's state had changed since it received the request"};
     if (why == forward::Failure::maybe_executed && problem.code == api::Code::app_error)
-      problem.detail += value_.note_on_size(false);
+      problem.detail += value_.head_size_hint(false);
   }
 
+  // Called when the request has ended.
   void on_end() override {
     replay_.end();
     gather_timer_.cancel();
     pending_.reset();
-    if (lasts_for_body() || effects_) {
-      resume_.cancel();
-      successor_.release();
+    if (turn_lasts_for_body() || effects_) {
+      resume_timer_.cancel();
+      body_turn_guard_.release();
     }
     release();
     turn_.clear();
@@ -191,12 +205,12 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
       exchange_.downstream().app_is_done();
     // If the client has left during its upload, nothing is committed.
     if (turn_.is(State::idle) || (!exchange_.has_client() && !exchange_.body_finished()))
-      return drop_if_unwanted(response);
+      return drop_if_client_left(response);
     if (turn_.responded(head.status, !response.end && is_grpc(head.fields)))
-      return gather(head, response.end);
+      return start_gathering(head, response.end);
     if (has_effects(head.fields) && turn_.has_state()) {
       keep_pending({OwnedResponseHead(head)}, response.end);
-      return conclude(response.end ? Replayable::yes : Replayable::stream);
+      return apply_effects_and_commit(response.end ? Replayable::yes : Replayable::stream);
     }
 
     http::Trailers none;
@@ -204,21 +218,22 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     if (!change) return answer(change.error());
     const End end = commit(*change);
     if (end == End::wait) keep_pending({OwnedResponseHead(head)}, response.end);
-    return end == End::pass_on ? drop_if_unwanted(response) : Next::stop;
+    return end == End::pass_on ? drop_if_client_left(response) : Next::stop;
   }
 
   void on_trailers(http::Trailers& trailers) override { value_.refuse_late_fields(trailers); }
 
   // In the next four hooks, a null pending_ means that the response is being discarded (`turn: body`).
+  // Returns how many response bytes this stage is holding back, for backpressure.
   [[nodiscard]] std::optional<std::size_t> backlog() const override {
-    return !pending_ || gathers() ? 0 : pending_->body.size();
+    return !pending_ || is_gathering() ? 0 : pending_->body.size();
   }
 
   Next on_response_body(std::string_view data) override {
     if (!pending_) return Next::stop;
-    if (gathers() && request_.is_delivery()) return Next::stop;  // only its final status is needed
+    if (is_gathering() && request_.is_delivery()) return Next::stop;  // only its final status is needed
     pending_->body.append(data);
-    if (!gathers()) return Next::stop;
+    if (!is_gathering()) return Next::stop;
     auto most = static_cast<std::size_t>(context_.config.state.idempotency_max_response);
     if (is_grpc(pending_->head.get().fields)) {
       most = limits::rpc_message_bytes + empty_grpc_message.size();
@@ -230,15 +245,16 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   }
 
   Next on_response_end(const http::Trailers& trailers) override {
-    if (!pending_) return finish();
+    if (!pending_) return end_exchange();
     pending_->trailers.emplace().assign(trailers);
-    return gathers() ? on_response_gathered() : Next::stop;
+    return is_gathering() ? on_response_gathered() : Next::stop;
   }
 
+  // Called when the response body is cut off.
   Next on_response_broken() override {
-    if (!pending_) return finish();
+    if (!pending_) return end_exchange();
     pending_->is_broken = true;
-    if (!gathers()) return Next::stop;
+    if (!is_gathering()) return Next::stop;
     turn_.gathering_ended();
     take_pending();  // discards the truncated response without committing its change
     exchange_.failed(forward::Outcome::maybe_executed, "the app's response was cut off");
@@ -249,16 +265,18 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   using State = keys::Turn::State;
   using End = keys::Turn::End;
 
-  struct Pending : WholeResponse {
+  // A response that is held back until its change is stored.
+  struct PendingResponse : WholeResponse {
     bool is_bodyless = false;
-    bool is_broken = false;
-    http::Trailers own_trailers{};  // until the commit: views of gRPC trailers, which may set state
-    std::string_view repeat{};      // the Ringside-Repeat value to send; empty: none
+    bool is_broken = false;           // the app's response was cut off
+    http::Trailers state_trailers{};  // until the commit: views of gRPC trailers, which may set state
+    std::string_view repeat{};        // the Ringside-Repeat value to send; empty: none
     [[nodiscard]] bool has_ended() const { return is_bodyless || trailers; }
   };
 
-  [[nodiscard]] bool gathers() const { return turn_.is(State::gathering); }
-  [[nodiscard]] bool lasts_for_body() const { return request_.metadata.turn == routes::TurnMode::body; }
+  [[nodiscard]] bool is_gathering() const { return turn_.is(State::gathering); }
+  [[nodiscard]] bool turn_lasts_for_body() const { return request_.metadata.turn == routes::TurnMode::body; }
+  // Whether the app is handling the request in its turn.
   [[nodiscard]] bool is_running() const {
     return turn_.occupies_app((forwarding_.is<forward::Attempting>() && exchange_.attempt().sent()) ||
                               pending_);
@@ -269,32 +287,34 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
 
   // --- acquiring and running the turn
 
-  Next acquire() {
+  Next acquire_turn() {
     const bool has_store = context_.store != nullptr;
     if (auto validation_error = has_store ? validate_key(exchange_.upstream_head().key()) : std::nullopt)
       return answer(std::move(*validation_error));
 
     const keys::Turn::Rules& rules = turn_.rules();
     const Metadata& metadata = request_.metadata;
-    keys::Turn::Request asked{.transaction_id = rules.chain_transaction_id != 0
-                                                    ? rules.chain_transaction_id
-                                                    : transaction_.new_transaction_id(),
-                              .is_own_delivery = is_own_delivery_,
-                              .is_read = request_.is_read(),
-                              .is_long_poll = metadata.is_long_poll,
-                              .observes = request_.observes()};
-    asked.is_optimistic = asked.is_read && asked.has_transaction() && rules.has_state_fields &&
-                          !turn_.has_had_conflict() && request_.is_optimistic;
+    keys::Turn::Request turn_request{.transaction_id = rules.chain_transaction_id != 0
+                                                           ? rules.chain_transaction_id
+                                                           : transaction_.new_transaction_id(),
+                                     .is_own_delivery = is_own_delivery_,
+                                     .is_read = request_.is_read(),
+                                     .is_long_poll = metadata.is_long_poll,
+                                     .observes = request_.observes()};
+    turn_request.is_optimistic = turn_request.is_read && turn_request.has_transaction() &&
+                                 rules.has_state_fields && !turn_.has_had_conflict() &&
+                                 request_.is_optimistic;
     // Reads do not share a turn if the operator has set app.key_concurrency.
-    asked.runs_alone =
+    turn_request.runs_alone =
         !request_.http().upgrade.empty() || metadata.turn || context_.config.app.key_concurrency != 0;
-    if (has_store && rules.has_state_fields && !asked.observes &&
+    if (has_store && rules.has_state_fields && !turn_request.observes &&
         context_.config.state.idempotency_ttl > Millis::zero())
-      asked.repeat = repeat_id(request_.http(), request_.key);
-    if (has_store) asked.delivery = keys::parse_repeat_id(metadata.delivery).value_or(keys::RepeatId());
+      turn_request.repeat = repeat_id(request_.http(), request_.key);
+    if (has_store)
+      turn_request.delivery = keys::parse_repeat_id(metadata.delivery).value_or(keys::RepeatId());
     keys::StateSnapshot snapshot;
-    keys::Access access = turn_.ask(asked, metadata.callers);
-    affinity_.qualify(access);
+    keys::Access access = turn_.ask(turn_request, metadata.callers);
+    affinity_.add_placement_to(access);
     if (make_condition_) access.condition = make_condition_();
     is_handoff_ = access.is_handoff;
     switch (guard_.acquire(request_.key, std::move(access), false, snapshot)) {
@@ -325,6 +345,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     waits_.watch(turn_.request().transaction_id);
   }
 
+  // Called when the waiting request gets its turn.
   void on_granted(keys::StateSnapshot&& snapshot) override {
     const forward::Action next = forwarding_.key_free(exchange_.facts());
     begin_turn(std::move(snapshot));
@@ -334,6 +355,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
 
   void on_store_unavailable() override { answer(store_unavailable(context_, request_.key)); }
 
+  // Called when the key is released to its new owner while the request waits.
   void on_moved() override {
     release();
     act(forwarding_.key_free(exchange_.facts()));
@@ -353,11 +375,11 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   // Fails a slow upload if other requests are waiting for the key. A slow read that shares its turn is
   // counted as queued. That way each slow key has only one request in flight, and a few such keys cannot
   // exhaust this node's limit.
-  void check() {
+  void check_slow_request() {
     if (!is_running()) return;
     if (exchange_.body_finished() && turn_.joins_others()) act(forward::CountAsQueued{});
     if (exchange_.body_finished()) return;
-    if (!guard_.has_waiting()) return check_.after(limits::upload_check_pause);
+    if (!guard_.has_waiting()) return check_timer_.after(limits::upload_check_pause);
     answer(
         {.code = api::Code::timeout,
          .detail =
@@ -376,25 +398,25 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     }
     if (turn_.has_state())
       transaction_.open(turn_.request().transaction_id, request_.key, *turn_.snapshot(),
-                        turn_.terms(lasts_for_body(), !request_.metadata.callers.empty(),
+                        turn_.terms(turn_lasts_for_body(), !request_.metadata.callers.empty(),
                                     context_.config.app.key_concurrency));
     if (!turn_.request().has_transaction())
       transaction_.confirm();  // it has no turn, so its calls are stored on their own
-    chain_ = request_.metadata.callers;
-    if (!chain_.empty()) chain_ += ' ';
+    call_chain_ = request_.metadata.callers;
+    if (!call_chain_.empty()) call_chain_ += ' ';
     // A chain's shared transaction id is already among the callers, and is not in any transaction table, so a
     // fresh id is appended instead.
-    append_hex(chain_,
+    append_hex(call_chain_,
                turn_.rules().chain_transaction_id != 0 ? transaction_.new_transaction_id()
                                                        : turn_.request().transaction_id,
                16);
-    head.add("Ringside-Call-Chain", chain_);
+    head.add("Ringside-Call-Chain", call_chain_);
   }
 
   // --- the pending response
 
   // Sends a stored response in place of the app's.
-  void send_stored(WholeResponse response) {
+  void send_stored_response(WholeResponse response) {
     const bool is_bodyless = !response.trailers;
     keep_pending(std::move(response), is_bodyless);
     pending_->repeat = "replayed";
@@ -402,13 +424,13 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   }
 
   void keep_pending(WholeResponse response, bool is_bodyless) {
-    pending_.reset(new Pending{std::move(response), is_bodyless});
+    pending_.reset(new PendingResponse{std::move(response), is_bodyless});
     exchange_.divert(this);
     forwarding_.response_waits();
     exchange_.set_timer();
   }
 
-  std::unique_ptr<Pending> take_pending() {
+  std::unique_ptr<PendingResponse> take_pending() {
     if (pending_) forwarding_.response_settled();
     gather_timer_.cancel();
     exchange_.divert(nullptr);
@@ -417,7 +439,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
 
   // --- gathering: the whole response is buffered before the commit
 
-  Next gather(const http::ResponseHead& head, bool end) {
+  Next start_gathering(const http::ResponseHead& head, bool end) {
     keep_pending({OwnedResponseHead(head)}, end);
     if (end) return on_response_gathered();
     // The body of a delivery's response is discarded, so its headers must not announce a length.
@@ -449,9 +471,9 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   // verified against the digest of the complete body.
   Next on_response_gathered() {
     const auto& framing = request_.http().framing;
-    const bool has_all =
+    const bool has_whole_body =
         framing.kind == http::BodyKind::length && framing.length == exchange_.request_body().received();
-    if (turn_.request().repeat && !exchange_.body_finished() && (has_all || is_grpc_call(exchange_)))
+    if (turn_.request().repeat && !exchange_.body_finished() && (has_whole_body || is_grpc_call(exchange_)))
       return set_gather_timer();
     return end_gathering(Replayable::yes);
   }
@@ -459,16 +481,16 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   Next end_gathering(Replayable replayable) {
     turn_.gathering_ended();
     gather_timer_.cancel();
-    return conclude(replayable);
+    return apply_effects_and_commit(replayable);
   }
 
   // --- ending the turn once the response is pending
 
   // Only gRPC responses can set state in trailers. All other responses must set it in their headers.
-  Next conclude(Replayable replayable) {
+  Next apply_effects_and_commit(Replayable replayable) {
     http::ResponseHead& head = pending_->head.get();
-    if (pending_->trailers && is_grpc(head.fields)) pending_->own_trailers = pending_->trailers->get();
-    http::Trailers& trailers = pending_->own_trailers;
+    if (pending_->trailers && is_grpc(head.fields)) pending_->state_trailers = pending_->trailers->get();
+    http::Trailers& trailers = pending_->state_trailers;
     const bool failed = is_failure(head, replayable == Replayable::yes ? &trailers : nullptr);
     if (!(has_effects(head.fields) || has_effects(trailers)) || !value_.why_no_change(head, failed).empty())
       return commit_response(replayable, failed);
@@ -480,14 +502,15 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     effects_->apply(
         turn_.request().transaction_id, head.fields, trailers, [this, replayable](const std::string& fault) {
           fault.empty() ? commit_response(replayable, false) : answer(refuse_effects(exchange_, fault));
-          if (exchange_.active() && !pending_) resume_.after({});  // the app may have been paused meanwhile
+          if (exchange_.active() && !pending_)
+            resume_timer_.after({});  // the app may have been paused meanwhile
         });
     return Next::stop;
   }
 
   Next commit_response(Replayable replayable, bool failed) {
     http::ResponseHead& head = pending_->head.get();
-    http::Trailers trailers = std::move(pending_->own_trailers);
+    http::Trailers trailers = std::move(pending_->state_trailers);
     const bool takes_trailers = !trailers.empty();
     auto change = value_.take_change(head, trailers, failed);
     if (!change) return answer(change.error());
@@ -501,7 +524,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
         (*change || should_store_without_change(head.status, *turn_.snapshot(),
                                                 context_.config.state.idempotency_max_per_key))) {
       if (!*change) change->emplace();
-      (*change)->response = replay_.record(*pending_, replayable);
+      (*change)->response = replay_.make_stored_response(*pending_, replayable);
       pending_->repeat = repeat_note(replayable);
     }
     commit_pending(*change);
@@ -523,37 +546,39 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     const keys::Committed committed =
         needs_turn ? keys::Committed::changed : guard_.commit(change ? &*change : nullptr);
     if (turn_.snapshot() && (committed == keys::Committed::stored || committed == keys::Committed::waits))
-      history_.note_commit(*turn_.snapshot(), change);
+      history_.record_commit(*turn_.snapshot(), change);
     const End end = turn_.committed(committed);
     switch (end) {
       case End::pass_on: transaction_.confirm(); break;
       case End::wait: timing_.enter(obs::Step::commit); break;
       case End::run_again: run_again(); break;
       case End::fail:
-        answer(committed == keys::Committed::caller_is_stale ? stale_caller()
-                                                             : value_changed_twice(request_));
+        answer(committed == keys::Committed::caller_is_stale ? stale_caller_error()
+                                                             : value_changed_twice_error(request_));
     }
     return end;
   }
 
   void commit_pending(const std::optional<keys::Change>& change) {
-    if (commit(change) == End::pass_on) pass_on();
+    if (commit(change) == End::pass_on) release_response();
   }
 
+  // Called with the store's result for the commit.
   void on_settled(const keys::Settled& settled) override {
-    history_.note_settled(settled);
+    history_.record_commit_result(settled);
     const End end = turn_.settled(settled.result);
     if (end == End::run_again) return run_again();
-    if (end == End::fail) return exchange_.answer(not_committed(context_, request_.key, settled));
+    if (end == End::fail) return exchange_.answer(commit_failure_error(context_, request_.key, settled));
     transaction_.confirm();
-    pass_on();
-    exchange_.attempt().more_reply();  // not in pass_on(), which may run inside an Upstream callback
+    release_response();
+    exchange_.attempt().more_reply();  // not in release_response(), which may run inside an Upstream callback
   }
 
-  void pass_on() {
+  // Passes the pending response on to the client.
+  void release_response() {
     const auto pending = take_pending();
     Response response{.head = pending->head.get(), .end = pending->is_bodyless, .repeat = pending->repeat};
-    if (drop_if_unwanted(response) == Next::go) exchange_.resume(*this, response);
+    if (drop_if_client_left(response) == Next::go) exchange_.resume(*this, response);
     if (exchange_.active() && !pending->body.empty()) exchange_.reply_body(pending->body);
     if (!exchange_.active()) return;
     if (pending->is_broken) return exchange_.reply_broken();
@@ -561,16 +586,16 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   }
 
   // Drops the response if its client has left. Its change has been handled by now.
-  Next drop_if_unwanted(const Response& response) {
-    history_.note_response(response);
+  Next drop_if_client_left(const Response& response) {
+    history_.record_response(response);
     if (exchange_.has_client()) return Next::go;
-    if (!lasts_for_body() || response.end || response.head.status == 101) return finish();
+    if (!turn_lasts_for_body() || response.end || response.head.status == 101) return end_exchange();
     timing_.enter(obs::Step::response);  // the stages above do not get this response
     exchange_.divert(this);
     return Next::stop;
   }
 
-  Next finish() {
+  Next end_exchange() {
     exchange_.finish();
     return Next::stop;
   }
@@ -587,23 +612,25 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   WaitsStage& waits_;
   TimingStage& timing_;
   HistoryStage& history_;
-  bool is_own_delivery_ = false, is_handoff_ = false;
+  bool is_own_delivery_ = false;  // a delivery that the key has sent to itself
+  bool is_handoff_ = false;       // served by a former owner that has yet to release the key
   std::function<std::shared_ptr<keys::Condition>()> make_condition_;
   keys::Turn turn_;
   keys::TransactionGuard transaction_{*context_.access_guards};
-  keys::AccessGuard guard_{*context_.access_guards, *this};      // active unless turn_ is idle
-  keys::AccessGuard successor_{*context_.access_guards, *this};  // never waits, so it gets no events
+  keys::AccessGuard guard_{*context_.access_guards, *this};            // active unless turn_ is idle
+  keys::AccessGuard body_turn_guard_{*context_.access_guards, *this};  // never waits, so it gets no events
   TurnValue value_{exchange_, turn_, guard_, transaction_, affinity_, timing_};
-  Replay replay_{exchange_, turn_, timing_, [this](WholeResponse stored) { send_stored(std::move(stored)); }};
-  std::unique_ptr<TurnEffects> effects_;  // null until a response has effects
-  std::unique_ptr<Pending> pending_;      // null: no response is being held back
-  std::string chain_;                     // the value of Ringside-Call-Chain
-  net::Timer check_{context_.timers, [this] { check(); }};
+  Replay replay_{exchange_, turn_, timing_,
+                 [this](WholeResponse stored) { send_stored_response(std::move(stored)); }};
+  std::unique_ptr<TurnEffects> effects_;      // null until a response has effects
+  std::unique_ptr<PendingResponse> pending_;  // null: no response is being held back
+  std::string call_chain_;                    // the value of Ringside-Call-Chain
+  net::Timer check_timer_{context_.timers, [this] { check_slow_request(); }};
   // Limits how long a response is buffered. When it fires, an incomplete response counts as a stream.
   net::Timer gather_timer_{context_.timers, [this] {
                              end_gathering(pending_->has_ended() ? Replayable::yes : Replayable::stream);
                            }};
-  net::Timer resume_{context_.timers, [this] { exchange_.attempt().more_reply(); }};
+  net::Timer resume_timer_{context_.timers, [this] { exchange_.attempt().more_reply(); }};
 };
 
 }  // namespace ringside::worker

@@ -1,6 +1,9 @@
 // The interface of an adapter, which lets apps written for another runtime use keys. An
 // adapter has its own listener, its own stages for requests to its keys, and timers. Each worker has one
 // instance.
+//
+// A stage is request middleware. A pin keeps a key on the member whose app serves it, even if the hash ring
+// names another owner.
 #pragma once
 
 #include "daemon/ownership/placement.hpp"
@@ -25,6 +28,7 @@ class AdapterRequest {
   virtual void body_end(const http::Trailers&) = 0;
   // The connection has room for more of the response.
   virtual void drained() = 0;
+  // Call when the client has half-closed its connection. Returns false if it is presumed to be gone.
   [[nodiscard]] virtual bool client_ended() = 0;
   virtual void cancel() = 0;
   // Aborts the request if the Cut selects it, for example when a drain times out.

@@ -53,7 +53,7 @@ void KeyCall::serve(const CallScope& scope) {
   attach(owner_.attempt());
   scope_ = scope;
   view_index_ = context_.view->index;
-  replying_ = false;
+  is_replying_ = false;
   start(owner_.request(), owner_.request_body().empty());
   if (is_active()) owner_.send_buffered_body();
   // Accepting the attempt lets the client send more of the body than the retry buffer holds.
@@ -86,13 +86,13 @@ bool KeyCall::may_come_from_turn() const {
 
 void KeyCall::reply(http::ResponseHead head, std::string body, http::Trailers trailers) {
   trailers_ = std::move(trailers);
-  replying_ = true;
-  reply_ = std::move(body);
-  sent_ = 0;
+  is_replying_ = true;
+  reply_body_ = std::move(body);
+  reply_bytes_sent_ = 0;
   const bool may_have_body = !http::has_no_body(head.status);
-  if (may_have_body) head.framing = {http::BodyKind::length, reply_.size()};
-  const bool whole = !may_have_body || reply_.empty() || owner_.request().to_head();
-  if (whole) {
+  if (may_have_body) head.framing = {http::BodyKind::length, reply_body_.size()};
+  const bool is_head_only = !may_have_body || reply_body_.empty() || owner_.request().to_head();
+  if (is_head_only) {
     if (owner_.request().to_head()) head.framing.kind = http::BodyKind::none;
     return detach().reply(head, true);
   }
@@ -108,15 +108,15 @@ void KeyCall::reply_text(int status, std::string body, std::string_view type) {
 }
 
 void KeyCall::more_reply() {
-  while (is_active() && replying_ && sent_ < reply_.size()) {
-    const std::size_t count = std::min(exchange()->reply_room(), reply_.size() - sent_);
+  while (is_active() && is_replying_ && reply_bytes_sent_ < reply_body_.size()) {
+    const std::size_t count = std::min(exchange()->reply_room(), reply_body_.size() - reply_bytes_sent_);
     if (count == 0) return;
-    const auto piece = std::string_view(reply_).substr(sent_, count);
-    sent_ += count;
+    const auto piece = std::string_view(reply_body_).substr(reply_bytes_sent_, count);
+    reply_bytes_sent_ += count;
     exchange()->reply_body(piece);
   }
-  if (!is_active() || !replying_) return;
-  std::string().swap(reply_);  // free the buffer, because this object outlives its request
+  if (!is_active() || !is_replying_) return;
+  std::string().swap(reply_body_);  // free the buffer, because this object outlives its request
   detach().reply_end(trailers_);
 }
 

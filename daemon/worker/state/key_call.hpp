@@ -15,7 +15,7 @@
 
 namespace ringside::worker {
 
-// The turn and trace that a call belongs to. The views must remain valid until the call ends.
+// The turn and trace that a call belongs to. The string views must remain valid until the call ends.
 struct CallScope {
   // Identifies the turn that the call joins; 0: the call is committed separately.
   std::uint64_t transaction_id = 0;
@@ -36,9 +36,11 @@ class KeyCall : public Upstream {
   void serve(const CallScope& = {});  // serves the exchange's current attempt
   [[nodiscard]] bool is_active() const { return exchange() != nullptr; }
 
+  // The Upstream interface. The request never leaves this process, so nothing is queued and it counts as
+  // sent.
   [[nodiscard]] std::size_t body_backlog() const override { return 0; }
   [[nodiscard]] bool sent() const override { return true; }
-  void more_reply() override;
+  void more_reply() override;  // sends as much of the response body as fits
   void send_body(std::string_view) override {}
   void send_end(const http::Trailers&) override {}
 
@@ -50,18 +52,18 @@ class KeyCall : public Upstream {
 
   // Returns a function that tells whether the key has moved away and this node has yet to release it.
   [[nodiscard]] std::function<RowEdit::Handoff()> handoff_test();
-  [[nodiscard]] bool is_replying() const { return replying_; }
+  [[nodiscard]] bool is_replying() const { return is_replying_; }
   // Sends the response and ends the call. `head` must be complete except for the framing.
   void reply(http::ResponseHead head, std::string body, http::Trailers = {});
   void reply_text(int status, std::string body = {}, std::string_view type = "application/json");
-  void refuse(api::Problem);
+  void refuse(api::Problem);  // ends the call with this error, or reroutes it if the key has moved
   void respond(Result<api::Response, api::Problem>);  // calls reply() or refuse()
-  // Responds with JSON that is read from the store. `ask` gets the store::Store of server 0, and returns a
-  // store::Answer. `render` turns its value into the body. Both run on a store thread, and may outlive the
-  // call.
-  void reply_page(auto ask, auto render) {
+  // Responds with JSON that is read from the store. `query_store` gets the store::Store of server 0, and
+  // returns a store::Answer. `render` turns its value into the body. Both run on a store thread, and may
+  // outlive the call.
+  void reply_page(auto query_store, auto render) {
     const auto read = [=](store::Store& store) -> store::Answer<std::string> {
-      const auto found = ask(store);
+      const auto found = query_store(store);
       if (!found) return found.error();
       return {boost::system::in_place_value, render(*found)};
     };
@@ -77,14 +79,15 @@ class KeyCall : public Upstream {
   StoreQuery query_{context_, [this](api::Problem problem) { refuse(std::move(problem)); }};
 
  private:
+  // Whether a handler that holds the key's turn may have made this call.
   [[nodiscard]] bool may_come_from_turn() const;
 
   HttpExchange& owner_;           // the exchange that this call serves
-  std::uint64_t view_index_ = 0;  // index of the view that routed the call here
-  bool replying_ = false;
-  std::string reply_;
+  std::uint64_t view_index_ = 0;  // index of the cluster snapshot that routed the call here
+  bool is_replying_ = false;
+  std::string reply_body_;
   http::Trailers trailers_;  // must point to string literals
-  std::size_t sent_ = 0;
+  std::size_t reply_bytes_sent_ = 0;
 };
 
 [[nodiscard]] Result<api::Query, api::Problem> query_of(std::string_view target);

@@ -17,13 +17,13 @@ class OwnCall final : Downstream {
 
   explicit OwnCall(Context& context) : context_(context), exchange_(context, *this) {}
 
-  // Requires is_idle(). `then` is always called asynchronously, and not at all if the call is cancelled or
-  // destroyed first. The request body must remain valid until then.
-  void send(OwnRequest request, Callback then) {
+  // Requires is_idle(). `on_answer` is always called asynchronously, and not at all if the call is cancelled
+  // or destroyed first. The request body must remain valid until then.
+  void send(OwnRequest request, Callback on_answer) {
     request.is_state_call = true;
     answer_ = {};
-    callback_ = std::make_shared<Callback>(std::move(then));
-    unsent_ = request.body;
+    callback_ = std::make_shared<Callback>(std::move(on_answer));
+    unsent_body_ = request.body;
     exchange_->start_from_node(request);
     more_body();
   }
@@ -34,18 +34,19 @@ class OwnCall final : Downstream {
   [[nodiscard]] bool is_idle() const { return !callback_; }
 
  private:
-  void more_body() override { exchange_.send_body(unsent_); }
+  // The Downstream interface, through which the exchange asks for the body and delivers the response.
+  void more_body() override { exchange_.send_body(unsent_body_); }
   void send_reply(const http::ResponseHead& head, bool end) override {
     answer_.status = head.status;
-    if (end) report();
+    if (end) post_answer();
   }
   void send_reply_body(std::string_view data) override { answer_.body += data; }
-  void send_reply_end(const http::Trailers&) override { report(); }
+  void send_reply_end(const http::Trailers&) override { post_answer(); }
   void abort_reply() override {
     answer_ = {};
-    report();
+    post_answer();
   }
-  void report() {
+  void post_answer() {
     boost::asio::post(context_.io, [this, weak = std::weak_ptr(callback_)] {
       if (!weak.expired()) (*std::exchange(callback_, nullptr))(std::exchange(answer_, {}));
     });
@@ -53,7 +54,7 @@ class OwnCall final : Downstream {
 
   Context& context_;
   Answer answer_;
-  std::string_view unsent_;
+  std::string_view unsent_body_;
   std::shared_ptr<Callback> callback_;
   ExchangeHandle exchange_;
 };

@@ -2,7 +2,8 @@
 //
 // A turn is the exclusive right to handle a request for a key. A pin keeps a key on the member whose app
 // serves it (the pin holder), even if the hash ring names another owner. In a handover report, a former owner
-// tells the new owner which keys it still uses.
+// tells the new owner which keys it still uses. The adapter serves the API of another runtime, so that apps
+// written for it can use keys. An offer is an attempt that the receiver may refuse if it is too loaded.
 #include "daemon/worker/state/placement.hpp"
 
 #include <algorithm>
@@ -28,7 +29,7 @@ bool expects_owner(const api::View& view) {
 }
 
 // Returns the key's pin holder if that member is still serving, and otherwise an empty Member.
-ownership::Member serving(const api::View& view, const ownership::Holder& holder) {
+ownership::Member serving_pin_holder(const api::View& view, const ownership::Holder& holder) {
   if (holder.here ? !api::can_pin_keys(view) : holder.member.empty()) return {};
   const api::MemberView* const member = api::find_member(view, holder.here ? view.name : holder.member);
   if (member == nullptr || !(api::still_serves(view, *member) || api::is_serving_holder(view, holder.member)))
@@ -40,7 +41,7 @@ ownership::Member serving(const api::View& view, const ownership::Holder& holder
 // successor, and its drain waits for handlers that may still use state and call other keys. And while no app
 // is running anywhere, there is no turn to disturb, and the row's version resolves conflicts between two
 // members that change an outbox.
-bool stands_in(const api::View& view, const PlacementOptions& options) {
+bool serves_as_stand_in(const api::View& view, const PlacementOptions& options) {
   if (!options.may_stand_in) return false;
   if (view.drain.state == api::DrainState::none) {
     const auto may_drain = [](const api::MemberView& member) {
@@ -66,29 +67,29 @@ ownership::Place place_of(const Context& context, std::string_view key, std::uin
   if (options.is_exclusive && context.adapter != nullptr)
     if (const auto host = context.adapter->place(key); host && !host->member.address.empty()) return *host;
   const api::View& view = *context.view;
-  ownership::PlacementInputs known{.ring = *view.ring,
-                                   .self = view.address,
-                                   .may_stand_in = stands_in(view, options),
-                                   .has_joined = view.has_joined,
-                                   .offered = options.offered};
-  if (options.by_holder) {
-    ownership::Holder holder = context.key_service->holder(key, *options.by_holder, now);
+  ownership::PlacementInputs inputs{.ring = *view.ring,
+                                    .self = view.address,
+                                    .may_stand_in = serves_as_stand_in(view, options),
+                                    .has_joined = view.has_joined,
+                                    .offered = options.offered};
+  if (options.pin_use) {
+    ownership::Holder holder = context.key_service->holder(key, *options.pin_use, now);
     if (!options.holder.empty() && !holder.here && (holder.is_hint || holder.member.empty()))
       holder.member = options.holder;
-    known.holder = serving(view, holder);
+    inputs.holder = serving_pin_holder(view, holder);
   }
   if (options.is_exclusive && !view.awaited.former.empty()) {
-    known.awaited = &view.awaited;
-    known.may_be_pinned = options.uses_pin || context.routes.back().may_be_pinned(key);
+    inputs.awaited = &view.awaited;
+    inputs.may_be_pinned = options.uses_pin || context.routes.back().may_be_pinned(key);
   }
-  return ownership::place(key, hash, known);
+  return ownership::place(key, hash, inputs);
 }
 
 ownership::Place place_of(const Context& context, std::string_view key) {
   if (const auto place = context.adapter != nullptr ? context.adapter->place(key) : std::nullopt)
     return *place;
   return place_of(context, key, ring::fingerprint32(key),
-                  {.is_exclusive = true, .by_holder = ownership::PinUse::visit}, Clock::now());
+                  {.is_exclusive = true, .pin_use = ownership::PinUse::visit}, Clock::now());
 }
 
 bool takes_offers(const api::View& view) {
@@ -115,8 +116,8 @@ forward::Cluster cluster_of(const Context& context, const ownership::Place& plac
                            .awaits_handover = place.awaits_handover,
                            .stands_in = place.rule == ownership::Place::Rule::stand_in};
   // While this node joins, it cannot tell whether an owner exists, so its own clients always wait for one.
-  const bool entry_joins = !cluster.joined && hops == 0;
-  if (entry_joins || ((!cluster.joined || view.ring->servers().empty()) && expects_owner(view)))
+  const bool entry_is_joining = !cluster.joined && hops == 0;
+  if (entry_is_joining || ((!cluster.joined || view.ring->servers().empty()) && expects_owner(view)))
     cluster.owner_until = context.owner_until;
   if (!view.has_joined)  // the process exits at join_deadline, so fail waiting requests earlier
     cluster.owner_until = std::min(cluster.owner_until, view.join_deadline - limits::wait_margin);

@@ -17,8 +17,8 @@ namespace ringside::worker {
 struct PlacementOptions {
   bool is_exclusive = false;  // the key has state or `pin`, so a new owner must wait for the handover
   bool uses_pin = false;      // set from the request, because routes do not cover session keys
-  std::optional<ownership::PinUse> by_holder{};  // how the request uses a pin; nullopt: ignore pins
-  bool may_stand_in = false;                     // a draining node may serve the key if the ring is empty
+  std::optional<ownership::PinUse> pin_use{};  // how the request uses a pin; nullopt: ignore pins
+  bool may_stand_in = false;                   // a draining node may serve the key if the ring is empty
   // The request may come from a handler that the drain is waiting for, or from a member for which this node
   // stands in.
   bool is_awaited_by_drain = false;
@@ -32,7 +32,8 @@ struct PlacementOptions {
 // Returns where a request with these options is served. `hash` must be ring::fingerprint32(key).
 [[nodiscard]] ownership::Place place_of(const Context&, std::string_view key, std::uint32_t hash,
                                         const PlacementOptions&, Instant now);
-// Returns where the key is served now, including the adapter's rules. Used for timers, erasures and lookups.
+// Returns where the key is served now. The adapter, which serves the API of another runtime, may place its
+// keys by rules of its own, and those come first. Used for timers, erasures and lookups.
 [[nodiscard]] ownership::Place place_of(const Context&, std::string_view key);
 
 // Whether this node may be chosen for a new key or session, or for a request that spills.

@@ -14,12 +14,12 @@ void RowEdit::start(std::string_view key, Kind kind, Edit edit, std::function<vo
   edit_ = std::move(edit);
   on_end_ = std::move(on_end);
   options_ = options;
-  earlier_.reset();
-  is_unsure_ = false;
-  options.turn != 0 ? end(edit_turn(context_, options.turn, edit_, options.repeat)) : run(false);
+  earlier_result_.reset();
+  may_be_stored_ = false;
+  options.turn != 0 ? end(edit_turn(context_, options.turn, edit_, options.repeat)) : acquire_row(false);
 }
 
-void RowEdit::run(bool reread) {
+void RowEdit::acquire_row(bool reread) {
   is_reread_ = reread;
   handoff_ = handoff_test_ ? handoff_test_() : Handoff::no;
   keys::StateSnapshot snapshot;
@@ -42,19 +42,20 @@ void RowEdit::run(bool reread) {
 void RowEdit::on_ring_change(bool) {
   if (!is_queued_ || !handoff_test_ || handoff_test_() == handoff_) return;
   guard_.release();
-  run(is_reread_);
+  acquire_row(is_reread_);
 }
 
-Result<std::optional<keys::Change>, api::Problem> RowEdit::change_for(const keys::StateSnapshot& snapshot) {
+Result<std::optional<keys::Change>, api::Problem> RowEdit::compute_change(
+    const keys::StateSnapshot& snapshot) {
   using enum keys::FoundCall::Is;
   const keys::OwnCallId call = options_.call;
   const keys::FoundCall found = call ? keys::find_call(snapshot.calls, call) : keys::FoundCall();
-  earlier_ = found.is == done ? std::optional(found.result) : std::nullopt;
+  earlier_result_ = found.is == done ? std::optional(found.result) : std::nullopt;
   if (found.is == unknown)
     return api::Problem{
         api::Code::state_unconfirmed,
         "the key has had too many other calls since then to tell whether this one was applied"};
-  std::optional<keys::Change> change = earlier_ ? std::nullopt : edit_(snapshot);
+  std::optional<keys::Change> change = earlier_result_ ? std::nullopt : edit_(snapshot);
   if (change && found.is == voided)
     return api::Problem{api::Code::state_unconfirmed, "the response was lost, and the key has changed since"};
   if (auto refusal = change && change->response ? refuse_new_response(context_, snapshot) : std::nullopt)
@@ -70,19 +71,19 @@ Result<std::optional<keys::Change>, api::Problem> RowEdit::change_for(const keys
 // value may be stale, and without a write the store would not check its version.
 void RowEdit::on_granted(keys::StateSnapshot&& snapshot) {
   is_queued_ = false;
-  const auto wanted = change_for(snapshot);
+  const auto wanted = compute_change(snapshot);
   if (!wanted) {
     guard_.release();
     return fail(wanted.error());
   }
   const std::optional<keys::Change>& change = *wanted;
-  kept_version_ = change && change->value ? std::nullopt : std::optional(snapshot.version);
-  changes_ = change.has_value();
-  if (kind_ == Kind::change && !changes_ && !is_reread_ && options_.rereads) {
+  unchanged_version_ = change && change->value ? std::nullopt : std::optional(snapshot.version);
+  has_change_ = change.has_value();
+  if (kind_ == Kind::change && !has_change_ && !is_reread_ && options_.rereads) {
     guard_.release();
-    return run(true);
+    return acquire_row(true);
   }
-  if (!changes_ && !options_.awaits_store) {  // a commit could find a conflict, and run the edit again
+  if (!has_change_ && !options_.awaits_store) {  // a commit could find a conflict, and run the edit again
     guard_.release();
     return end(snapshot.version);
   }
@@ -93,8 +94,8 @@ void RowEdit::on_granted(keys::StateSnapshot&& snapshot) {
       guard_.release();
       return end(snapshot.version);
     case keys::Committed::changed:
-    case keys::Committed::changed_by_own_call: return run(true);
-    case keys::Committed::caller_is_stale: return end(stale_caller());
+    case keys::Committed::changed_by_own_call: return acquire_row(true);
+    case keys::Committed::caller_is_stale: return end(stale_caller_error());
   }
 }
 
@@ -105,17 +106,17 @@ void RowEdit::on_store_unavailable() {
 void RowEdit::on_moved() {
   end(api::Problem{.code = api::Code::not_owner,
                    .detail = "the key has moved away from " + context_.view->name,
-                   .has_reached_app = is_unsure_});
+                   .has_reached_app = may_be_stored_});
 }
 
 void RowEdit::on_settled(const keys::Settled& settled) {
-  if (settled.result == keys::CommitResult::stored) return end(kept_version_.value_or(settled.version));
-  if (settled.result == keys::CommitResult::refused || !changes_) return run(true);
+  if (settled.result == keys::CommitResult::stored) return end(unchanged_version_.value_or(settled.version));
+  if (settled.result == keys::CommitResult::refused || !has_change_) return acquire_row(true);
   if (settled.result == keys::CommitResult::unsure && options_.call) {
-    is_unsure_ = options_.call.is_repeat = true;  // the row tells whether the change was stored
-    return run(true);
+    may_be_stored_ = options_.call.is_repeat = true;  // the row tells whether the change was stored
+    return acquire_row(true);
   }
-  fail(not_committed(context_, key_, settled));
+  fail(commit_failure_error(context_, key_, settled));
 }
 
 // If a retry fails, the earlier attempt may still have been applied, so the outcome is reported as unknown.
@@ -167,7 +168,7 @@ std::optional<api::Problem> refuse_new_response(Context& context, const keys::St
                       .retry_after_s = std::max(1, static_cast<int>(wait.count()))};
 }
 
-api::Problem stale_caller() {
+api::Problem stale_caller_error() {
   return {.code = api::Code::state_changed,
           .detail =
               "reads run concurrently, and the state has changed since the read making this call received it",
@@ -186,7 +187,8 @@ api::Problem turn_aborted(keys::Transaction::State state) {
               : "the call arrived at the same moment as the response; nothing from the call was stored"};
 }
 
-api::Problem not_committed(const Context& context, std::string_view key, const keys::Settled& settled) {
+api::Problem commit_failure_error(const Context& context, std::string_view key,
+                                  const keys::Settled& settled) {
   using keys::CommitResult;
   assert(settled.result != CommitResult::stored && settled.result != CommitResult::refused);
   if (settled.result == CommitResult::unsure)

@@ -46,21 +46,24 @@ class RowEdit final : keys::AccessGuard::Listener {
   void start(std::string_view key, Kind kind, Edit edit, std::function<void(const End&)> on_end) {
     start(key, kind, std::move(edit), std::move(on_end), Options());
   }
-  void cancel() { guard_.release(); }  // a change that is already committed may still reach the store
+  // Stops the edit. If its change has already been applied to the row in memory, it may still be written to
+  // the store.
+  void cancel() { guard_.release(); }
   // Valid after the edit has ended. If an earlier attempt with the same Options::call has already made the
   // change, this is its result, and it overrides whatever the Edit function found.
-  [[nodiscard]] const std::optional<keys::CallResult>& earlier() const { return earlier_; }
+  [[nodiscard]] const std::optional<keys::CallResult>& earlier() const { return earlier_result_; }
 
  private:
-  void run(bool reread);
-  [[nodiscard]] Result<std::optional<keys::Change>, api::Problem> change_for(const keys::StateSnapshot&);
+  // Starts or restarts the edit. `reread` bypasses the cached row.
+  void acquire_row(bool reread);
+  [[nodiscard]] Result<std::optional<keys::Change>, api::Problem> compute_change(const keys::StateSnapshot&);
   void fail(api::Problem);
-  void end(const End&);
-  void on_granted(keys::StateSnapshot&&) override;
+  void end(const End&);                             // reports the result to on_end_
+  void on_granted(keys::StateSnapshot&&) override;  // called when the row is available
   void on_store_unavailable() override;
-  void on_ring_change(bool) override;
-  void on_moved() override;
-  void on_settled(const keys::Settled&) override;
+  void on_ring_change(bool) override;              // the ring has changed while the edit was waiting
+  void on_moved() override;                        // the key has been released to its new owner
+  void on_settled(const keys::Settled&) override;  // called with the store's result for the change
 
   Context& context_;
   std::function<Handoff()> handoff_test_;
@@ -70,10 +73,10 @@ class RowEdit final : keys::AccessGuard::Listener {
   std::function<void(const End&)> on_end_;
   Kind kind_ = Kind::read;
   Options options_;
-  bool is_reread_ = false, is_queued_ = false, changes_ = false;
-  std::optional<keys::Version> kept_version_;  // the value's version; nullopt: the change sets a new one
-  std::optional<keys::CallResult> earlier_;
-  bool is_unsure_ = false;  // a change of this edit may have been stored
+  bool is_reread_ = false, is_queued_ = false, has_change_ = false;
+  std::optional<keys::Version> unchanged_version_;  // the value's version; nullopt: the change sets a new one
+  std::optional<keys::CallResult> earlier_result_;
+  bool may_be_stored_ = false;  // a change of this edit may have been stored
   keys::AccessGuard guard_;
 };
 
@@ -87,11 +90,11 @@ class RowEdit final : keys::AccessGuard::Listener {
 // Call before a response is stored for a new Idempotency-Key. Returns an error, and counts it, if the key has
 // reached state.idempotency_max_per_key.
 [[nodiscard]] std::optional<api::Problem> refuse_new_response(Context&, const keys::StateSnapshot&);
-[[nodiscard]] api::Problem stale_caller();  // the error for a call from a read whose state is outdated
+[[nodiscard]] api::Problem stale_caller_error();  // the error for a call from a read whose state is outdated
 // The error for a call whose turn is not open.
 [[nodiscard]] api::Problem turn_aborted(keys::Transaction::State);
 // The error for a commit result that is `unsure`, `late` or `dropped`, meaning that the store hasn't
 // confirmed it.
-[[nodiscard]] api::Problem not_committed(const Context&, std::string_view key, const keys::Settled&);
+[[nodiscard]] api::Problem commit_failure_error(const Context&, std::string_view key, const keys::Settled&);
 
 }  // namespace ringside::worker

@@ -78,7 +78,7 @@ Result<StateCall::Method, api::Problem> StateCall::method_of(const http::Request
 void StateCall::start(const IncomingRequest& request, bool end) {
   precondition_failed_ = is_unchecked_ = false;
   key_ = request.key;
-  callers_ = request.metadata.callers;
+  call_chain_ = request.metadata.callers;
   span_ = scope_.span;
   const http::RequestHead& head = request.http();
   // Serving an adapter's call as /v1/state could destroy the key's value.
@@ -86,7 +86,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
     return refuse({.code = Code::not_found,
                    .detail = context_.view->name + " has no adapter for this request; nothing was changed",
                    .remedy = "Give all members of the cluster the same listeners."});
-  if (key_.empty() && (head.method == "GET" || head.method == "HEAD")) return list(head.target);
+  if (key_.empty() && (head.method == "GET" || head.method == "HEAD")) return reply_with_list(head.target);
   if (key_.empty())
     return refuse({.code = Code::bad_key,
                    .detail = "the key is empty; nothing was changed",
@@ -94,15 +94,16 @@ void StateCall::start(const IncomingRequest& request, bool end) {
   const auto method = method_of(head);
   if (!method) return refuse(method.error());
   method_ = *method;
-  turn_ = method_ == Method::erase ? 0 : scope_.transaction_id;
+  transaction_id_ = method_ == Method::erase ? 0 : scope_.transaction_id;
   const auto field = [&](std::string_view name) {
     return std::string(http::find(head.fields, name).value_or(""));
   };
-  type_ = field("content-type");
-  if (!std::ranges::all_of(type_, [](char c) { return c >= 0x20 && c < 0x7f; })) type_.clear();
-  if (type_ == keys::own_type)
-    return refuse(
-        {.code = Code::bad_request, .detail = "the Content-Type " + type_ + " is reserved for ringside"});
+  content_type_ = field("content-type");
+  if (!std::ranges::all_of(content_type_, [](char c) { return c >= 0x20 && c < 0x7f; }))
+    content_type_.clear();
+  if (content_type_ == keys::own_type)
+    return refuse({.code = Code::bad_request,
+                   .detail = "the Content-Type " + content_type_ + " is reserved for ringside"});
   for (const std::string_view name : {"if-match", "if-none-match"})
     if (http::find(head.fields, name) == "")  // probably a script's unset variable; ignoring it is unsafe
       return refuse({.code = Code::bad_request, .detail = std::string(name) + " is empty; use an ETag or *"});
@@ -123,7 +124,7 @@ void StateCall::start(const IncomingRequest& request, bool end) {
     if (!time) return refuse({.code = Code::bad_request, .detail = "Ringside-Alarm: " + time.error()});
     alarm_ = *time;
   }
-  if (end) run();
+  if (end) start_row_edit();
 }
 
 void StateCall::send_body(std::string_view) {
@@ -136,63 +137,66 @@ void StateCall::send_body(std::string_view) {
 }
 
 void StateCall::send_end(const http::Trailers&) {
-  if (is_active() && !is_replying()) run();
+  if (is_active() && !is_replying()) start_row_edit();
 }
 
 // If an earlier call in the same turn has changed the value, responds with that value and returns true.
-bool StateCall::reply_from_turn() {
+bool StateCall::try_reply_from_turn() {
   std::optional<keys::StateSnapshot> snapshot;
-  context_.key_service->with_turn(turn_, [&](keys::Transaction& turn) {
+  context_.key_service->with_turn(transaction_id_, [&](keys::Transaction& turn) {
     if (turn.change && turn.change->value) snapshot = turn.snapshot;
   });
-  if (snapshot) reply_settled(*snapshot, snapshot->version);
+  if (snapshot) reply_with_result(*snapshot, snapshot->version);
   return snapshot.has_value();
 }
 
-void StateCall::run() {
-  if (turn_ != 0 && !writes() && reply_from_turn()) return;
-  row_.start(
-      key_, writes() ? RowEdit::Kind::change : RowEdit::Kind::read,
-      [this](const keys::StateSnapshot& snapshot) { return edit(snapshot); },
+void StateCall::start_row_edit() {
+  if (transaction_id_ != 0 && !is_write() && try_reply_from_turn()) return;
+  row_edit_.start(
+      key_, is_write() ? RowEdit::Kind::change : RowEdit::Kind::read,
+      [this](const keys::StateSnapshot& snapshot) { return make_change(snapshot); },
       [this](const RowEdit::End& end) {
         const keys::StateSnapshot snapshot = std::exchange(snapshot_, {});
         if (!end) return refuse(end.error());
-        if (const auto earlier = row_.earlier()) return reply_changed({earlier->first}, earlier->second);
-        reply_settled(snapshot, *end);
+        if (const auto earlier = row_edit_.earlier()) return reply_changed({earlier->first}, earlier->second);
+        reply_with_result(snapshot, *end);
       },
-      {.turn = writes() ? turn_ : 0, .call = call_id()});
+      {.turn = is_write() ? transaction_id_ : 0, .call = call_id()});
 }
 
 bool StateCall::has_outdated_caller() const {
   return context_.key_service->with_key(
-      key_, [this](const keys::Table& table) { return table.has_outdated_caller(key_, callers_); });
+      key_, [this](const keys::Table& table) { return table.has_outdated_caller(key_, call_chain_); });
 }
 
 // Checks If-Match and If-None-Match. If the caller is a shared read and another read has changed the state
 // first, it gets no 412. Its commit is rejected instead, and it runs again with an exclusive turn.
-bool StateCall::allowed(const keys::StateSnapshot& snapshot) const {
-  const bool matches =
-      if_match_.empty() || matches_etag(if_match_, snapshot) || (turn_ != 0 && has_outdated_caller());
+bool StateCall::meets_preconditions(const keys::StateSnapshot& snapshot) const {
+  const bool matches = if_match_.empty() || matches_etag(if_match_, snapshot) ||
+                       (transaction_id_ != 0 && has_outdated_caller());
   return matches && (if_none_match_.empty() || !matches_etag(if_none_match_, snapshot));
 }
 
-std::optional<keys::Change> StateCall::edit(const keys::StateSnapshot& snapshot) {
+std::optional<keys::Change> StateCall::make_change(const keys::StateSnapshot& snapshot) {
   snapshot_ = snapshot;
   scope_.result->has_changed = false;
-  precondition_failed_ = writes() && !allowed(snapshot);
-  const bool has_any = snapshot.value != nullptr || snapshot.has_expired || snapshot.alarm != WallTime{};
-  if (!writes() || precondition_failed_) return std::nullopt;
+  precondition_failed_ = is_write() && !meets_preconditions(snapshot);
+  const bool has_anything_to_delete =
+      snapshot.value != nullptr || snapshot.has_expired || snapshot.alarm != WallTime{};
+  if (!is_write() || precondition_failed_) return std::nullopt;
   // A shared read that deletes the value must be rejected if another read has deleted it first, or both would
   // act on the value.
-  if (method_ == Method::remove && !has_any && turn_ == 0 && !has_outdated_caller()) return std::nullopt;
+  if (method_ == Method::remove && !has_anything_to_delete && transaction_id_ == 0 && !has_outdated_caller())
+    return std::nullopt;
 
   RINGSIDE_ASSERT(method_ != Method::put || request_body().replayable());
-  const auto value = method_ == Method::put ? keys::Value::make(request_body().kept(), type_) : nullptr;
-  keys::Change change{.value = value, .lifetime = lifetime_, .alarm = alarm_, .callers = callers_};
+  const auto value =
+      method_ == Method::put ? keys::Value::make(request_body().kept(), content_type_) : nullptr;
+  keys::Change change{.value = value, .lifetime = lifetime_, .alarm = alarm_, .callers = call_chain_};
   change.is_conditional = !if_match_.empty() || !if_none_match_.empty();
   change.erases = method_ == Method::erase;
   change.span = span_;
-  if (turn_ == 0) scope_.result->has_changed.reset();
+  if (transaction_id_ == 0) scope_.result->has_changed.reset();
   if (change.erases && context_.adapter != nullptr) context_.adapter->on_erase(key_);
   return change;
 }
@@ -205,22 +209,23 @@ void StateCall::reply_changed(Version version, std::int64_t undelivered) {
   reply_with(200, "{\"messages\":" + std::to_string(undelivered) + "}\n", "application/json", version);
 }
 
-void StateCall::reply_settled(const keys::StateSnapshot& snapshot, Version version) {
+void StateCall::reply_with_result(const keys::StateSnapshot& snapshot, Version version) {
   is_unchecked_ = snapshot.unchecked;
   if (precondition_failed_)
     return refuse(
         {.code = Code::state_differs, .detail = "the key's state is at version " + to_string(version)});
-  if (writes() && turn_ != 0) return reply_with(202, {}, {}, method_ == Method::put ? version : Version());
-  if (writes()) {
+  if (is_write() && transaction_id_ != 0)
+    return reply_with(202, {}, {}, method_ == Method::put ? version : Version());
+  if (is_write()) {
     scope_.result->has_changed = method_ == Method::put || snapshot.value != nullptr;
     return reply_changed(version, snapshot.parts.undelivered());
   }
   if (snapshot.value == nullptr)
     return refuse(
         {.code = Code::no_state, .detail = "the key has no state; its version is " + to_string(version)});
-  if (method_ == Method::get && !callers_.empty())
+  if (method_ == Method::get && !call_chain_.empty())
     context_.key_service->with_key(key_,
-                                   [this](keys::Table& table) { table.note_read_by_api(key_, callers_); });
+                                   [this](keys::Table& table) { table.note_read_by_api(key_, call_chain_); });
   if (!if_none_match_.empty() && matches_etag(if_none_match_, snapshot))
     return reply_with(304, {}, {}, version);
   const std::string_view type = snapshot.value->type();
@@ -248,24 +253,24 @@ void StateCall::reply_with(int status, std::string body, std::string_view type, 
 void StateCall::cancel() {
   snapshot_ = {};
   query_.cancel();
-  row_.cancel();
+  row_edit_.cancel();
 }
 
 // --- pages of keys and alarms
 
 // Responds with one page. It comes from the store, so any member can serve it.
-void StateCall::list(std::string_view target) {
+void StateCall::reply_with_list(std::string_view target) {
   const auto query = query_of(target);
   const auto limit = query ? page_limit(*query) : query.error();
   if (!limit) return refuse(limit.error());
   const int most = *limit;
-  const bool of_alarms = request().endpoint->path == alarms_path;
+  const bool lists_alarms = request().endpoint->path == alarms_path;
   using Names = std::vector<std::string_view>;
-  const Names known = of_alarms ? Names{"limit", "after"}
-                                : Names{"prefix", "limit", "after", "values", "expired", "answered"};
+  const Names known = lists_alarms ? Names{"limit", "after"}
+                                   : Names{"prefix", "limit", "after", "values", "expired", "answered"};
   if (auto refusal = api::refuse_other_parameters(*query, known, known)) return refuse(std::move(*refusal));
   const std::string after(query->get("after").value_or(""));
-  if (of_alarms) {
+  if (lists_alarms) {
     const auto last = after.empty() ? std::optional(keys::Alarm{}) : api::parse_after(after);
     if (!last)
       return refuse({.code = Code::bad_request,
@@ -283,10 +288,10 @@ void StateCall::list(std::string_view target) {
         [=](const auto& found) { return api::keys_with_stored_responses(found, prefix, most); });
   const bool with_expired = query->flag("expired");
   const WallTime now = with_expired ? WallTime() : context_.key_service->now().wall;
-  const auto ask = with_values ? &store::Store::list_values : &store::Store::list;
+  const auto list_keys = with_values ? &store::Store::list_values : &store::Store::list;
   const std::string flags =
       std::string(with_expired ? "&expired=true" : "") + (with_values ? "&values=true" : "");
-  reply_page([=](store::Store& store) { return (store.*ask)(prefix, after, most, now); },
+  reply_page([=](store::Store& store) { return (store.*list_keys)(prefix, after, most, now); },
              [=](const auto& found) { return api::state_keys(found, prefix, most, flags); });
 }
 

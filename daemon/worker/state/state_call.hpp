@@ -17,43 +17,46 @@ namespace ringside::worker {
 
 class StateCall final : public KeyCall {
  public:
-  explicit StateCall(HttpExchange& owner) : KeyCall(owner), row_(context_, handoff_test()) {}
+  explicit StateCall(HttpExchange& owner) : KeyCall(owner), row_edit_(context_, handoff_test()) {}
 
   // Without a key the call lists the keys that have state or alarms.
   void start(const IncomingRequest&, bool end) override;
 
-  void send_body(std::string_view) override;
-  void send_end(const http::Trailers&) override;
+  void send_body(std::string_view) override;      // checks the size of the body so far
+  void send_end(const http::Trailers&) override;  // runs the call, now that its body is complete
   void cancel() override;
 
  private:
   enum class Method : std::uint8_t { get, head, put, remove, erase };
 
   [[nodiscard]] static Result<Method, api::Problem> method_of(const http::RequestHead&);
-  void run();
-  [[nodiscard]] bool reply_from_turn();
-  [[nodiscard]] std::optional<keys::Change> edit(const keys::StateSnapshot&);
-  [[nodiscard]] bool writes() const { return method_ != Method::get && method_ != Method::head; }
+  void start_row_edit();
+  // Returns true if it has responded with a value that was set earlier in the same turn.
+  [[nodiscard]] bool try_reply_from_turn();
+  [[nodiscard]] std::optional<keys::Change> make_change(const keys::StateSnapshot&);
+  [[nodiscard]] bool is_write() const { return method_ != Method::get && method_ != Method::head; }
   // Checks If-Match and If-None-Match.
-  [[nodiscard]] bool allowed(const keys::StateSnapshot&) const;
+  [[nodiscard]] bool meets_preconditions(const keys::StateSnapshot&) const;
+  // Whether the calling handler is a read that has seen a state which has changed since.
   [[nodiscard]] bool has_outdated_caller() const;
   // `undelivered` is the number of the key's outgoing messages that were still pending, which an erasure
   // reports.
   void reply_changed(keys::Version, std::int64_t undelivered);
-  void reply_settled(const keys::StateSnapshot&, keys::Version);
+  void reply_with_result(const keys::StateSnapshot&, keys::Version);
   void reply_with(int status, std::string body, std::string_view type, keys::Version);
-  void list(std::string_view target);
+  void reply_with_list(std::string_view target);
 
   Method method_ = Method::get;
-  std::string key_, callers_, span_, type_, if_match_, if_none_match_;
+  std::string key_, call_chain_, span_, content_type_, if_match_, if_none_match_;
   Millis lifetime_{};
   std::optional<WallTime> alarm_;
   bool precondition_failed_ = false;  // the state fails If-Match or If-None-Match
   std::string etag_;
-  std::uint64_t turn_ = 0;        // transaction id of the turn that the call is part of; 0: none
-  keys::StateSnapshot snapshot_;  // cleared when the edit ends, as this object outlives its request
+  std::uint64_t transaction_id_ = 0;  // transaction id of the turn that the call is part of; 0: none
+  keys::StateSnapshot snapshot_;      // cleared when the edit ends, as this object outlives its request
+  // The value came from a possibly stale cache, because the store is unavailable.
   bool is_unchecked_ = false;
-  RowEdit row_;
+  RowEdit row_edit_;
 };
 
 [[nodiscard]] std::span<const Endpoint> core_endpoints();

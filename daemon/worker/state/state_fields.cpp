@@ -50,7 +50,8 @@ Result<keys::Change, RefusedField> change_of(const StateFields& fields, Millis d
                           "has " + std::to_string(text->size()) + " bytes, but the limit is " +
                               std::to_string(limits::state_header_bytes) + " bytes",
                           "Store larger values with PUT /v1/state/{key}."};
-    // Node and WSGI servers write headers in Latin-1. Such a value could not be escaped for the next request's header.
+    // Node and WSGI servers write headers in Latin-1. Such a value could not be escaped for the next
+    // request's header.
     if (text->find_first_of("[{\"") == 0 && !is_utf8(*text))
       return RefusedField{
           "Ringside-State", "is JSON, but not in ASCII or UTF-8",
@@ -86,10 +87,10 @@ std::string write_waits(const keys::WaitPaths& paths) {
   for (const auto& path : paths) {
     if (text.size() > limits::deadlock_paths_bytes) break;
     if (!text.empty()) text += ", ";
-    for (const auto& hold : path) {
-      if (&hold != &path.front()) text += ' ';
-      append_hex(text, hold.transaction_id, 16);
-      text.append("=").append(http::percent_encode(hold.key));
+    for (const auto& step : path) {
+      if (&step != &path.front()) text += ' ';
+      append_hex(text, step.transaction_id, 16);
+      text.append("=").append(http::percent_encode(step.key));
     }
   }
   return text;
@@ -99,12 +100,12 @@ keys::WaitPaths parse_waits(std::string_view text) {
   keys::WaitPaths paths;
   while (!text.empty()) {
     keys::WaitPath path;
-    for (const auto& hold : split(http::next_element(text), ' ')) {
+    for (const auto& step : split(http::next_element(text), ' ')) {
       std::uint64_t transaction_id = 0;
-      const auto end = std::from_chars(hold.data(), hold.data() + hold.size(), transaction_id, 16).ptr;
+      const auto end = std::from_chars(step.data(), step.data() + step.size(), transaction_id, 16).ptr;
       auto key =
-          http::percent_decode(std::string_view(hold).substr(std::min(hold.find('=') + 1, hold.size())));
-      if (end == hold.data() + hold.size() || *end != '=' || !key) break;
+          http::percent_decode(std::string_view(step).substr(std::min(step.find('=') + 1, step.size())));
+      if (end == step.data() + step.size() || *end != '=' || !key) break;
       path.push_back({transaction_id, std::move(*key)});
     }
     if (!path.empty()) paths.push_back(std::move(path));

@@ -31,6 +31,7 @@ struct StateFields {
   std::string_view conflict{};  // name of a header that appeared twice with different values; empty: none
 
   void read(const std::vector<http::Field>&);  // call for the headers, and for gRPC trailers
+  // Whether any state header was present.
   [[nodiscard]] bool any() const { return value || ttl || alarm; }
 };
 

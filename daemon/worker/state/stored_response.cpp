@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::size_t usual_head_bytes = 512;
 
-void append_part(std::string& text, std::string_view part) {
+void append_length_prefixed(std::string& text, std::string_view part) {
   text.append(std::to_string(part.size())).append(" ").append(part);
 }
 
@@ -32,13 +32,13 @@ template <std::size_t size>
 using Names = std::array<std::string_view, size>;
 
 // A header whose name contains one of these strings differs between retries, so Fingerprint ignores it.
-constexpr Names<21> per_attempt_name_parts = {
+constexpr Names<21> per_attempt_substrings = {
     "attempt",        "b3-",     "baggage",  "client-ip",  "correlation", "datadog", "deadline",
     "executioncount", "instana", "newrelic", "request-id", "requestid",   "retrie",  "retry",
     "span-id",        "spanid",  "sw8",      "telemetry",  "timeout",     "trace",   "viewer-address"};
-// Name parts that indicate a credential. They override per_attempt_name_parts, so x-retry-token is in the
+// Substrings that indicate a credential. They override per_attempt_substrings, so x-retry-token is in the
 // fingerprint.
-constexpr Names<24> parts_of_credentials = {
+constexpr Names<24> credential_substrings = {
     "account", "auth",   "cert",    "claim", "cookie",  "credential", "customer", "group",
     "ident",   "jwt",    "key",     "login", "mail",    "owner",      "pass",     "principal",
     "role",    "secret", "session", "sign",  "subject", "tenant",     "token",    "user"};
@@ -75,19 +75,20 @@ bool is_among(std::string_view name, std::span<const std::string_view> names) no
   return std::ranges::find(names, name) != names.end();
 }
 
-bool has_part(std::string_view name, std::span<const std::string_view> parts) noexcept {
-  return std::ranges::any_of(parts, [name](std::string_view part) { return name.find(part) != name.npos; });
+bool contains_any(std::string_view name, std::span<const std::string_view> substrings) noexcept {
+  return std::ranges::any_of(substrings,
+                             [name](std::string_view part) { return name.find(part) != name.npos; });
 }
 
 // Returns the multipart boundary, as a view into the Content-Type `type`; empty: the body has no parts.
 std::string_view boundary_of(std::string_view type) noexcept {
   constexpr std::string_view multipart = "multipart/", parameter = "boundary=";
-  constexpr std::size_t longest = 70;
+  constexpr std::size_t max_boundary_bytes = 70;
   const auto at = type.find(parameter);
   if (!http::equals_ignore_case(type.substr(0, multipart.size()), multipart) || at == type.npos) return {};
   type.remove_prefix(at + parameter.size());
   if (type.starts_with('"')) type.remove_prefix(1);
-  return type.substr(0, std::min(type.find_first_of("\";"), longest));
+  return type.substr(0, std::min(type.find_first_of("\";"), max_boundary_bytes));
 }
 
 }  // namespace
@@ -98,20 +99,20 @@ keys::RepeatId repeat_id(const http::RequestHead& head, std::string_view key) {
   if (!name || name->empty()) return {};
   std::string text;
   text.reserve(usual_head_bytes);
-  for (const auto part : {key, *name, head.method, head.target}) append_part(text, part);
+  for (const auto part : {key, *name, head.method, head.target}) append_length_prefixed(text, part);
   return digest_of(text);
 }
 
 bool changes_with_each_try(std::string_view field_name) noexcept {
   std::string name(field_name);
   std::ranges::transform(name, name.begin(), http::lower);
-  return (is_among(name, per_attempt_names) || has_part(name, per_attempt_name_parts)) &&
-         !has_part(name, parts_of_credentials);
+  return (is_among(name, per_attempt_names) || contains_any(name, per_attempt_substrings)) &&
+         !contains_any(name, credential_substrings);
 }
 
 Fingerprint::Fingerprint(const http::RequestHead& head, keys::RepeatId id) {
   std::string text = to_string(id);
-  body_.add(text);
+  body_hash_.add(text);
   text.reserve(usual_head_bytes);
   std::vector<std::string> lines;
   lines.reserve(head.fields.size());
@@ -130,30 +131,30 @@ Fingerprint::Fingerprint(const http::RequestHead& head, keys::RepeatId id) {
     delimiter_substitute_ = to_string(id);
   }
   std::ranges::sort(lines);
-  for (const auto& line : lines) append_part(text, line);
-  credentials_ = to_string(digest_of(text));
+  for (const auto& line : lines) append_length_prefixed(text, line);
+  credentials_digest_ = to_string(digest_of(text));
 }
 
 void Fingerprint::add_body(std::string_view bytes) {
-  if (delimiter_.empty()) return body_.add(bytes);
-  std::string_view rest = tail_.append(bytes);
+  if (delimiter_.empty()) return body_hash_.add(bytes);
+  std::string_view rest = unhashed_tail_.append(bytes);
   for (auto at = rest.find(delimiter_); at != rest.npos; at = rest.find(delimiter_)) {
-    body_.add(rest.substr(0, at));
-    body_.add(delimiter_substitute_);
+    body_hash_.add(rest.substr(0, at));
+    body_hash_.add(delimiter_substitute_);
     rest.remove_prefix(at + delimiter_.size());
   }
   const std::size_t kept = std::min(rest.size(), delimiter_.size() - 1);
-  body_.add(rest.substr(0, rest.size() - kept));
-  tail_.erase(0, tail_.size() - kept);
+  body_hash_.add(rest.substr(0, rest.size() - kept));
+  unhashed_tail_.erase(0, unhashed_tail_.size() - kept);
 }
 
 std::string Fingerprint::body() const {
-  return security::hex(body_.digest(tail_));
+  return security::hex(body_hash_.digest(unhashed_tail_));
 }
 
 bool is_final(int status) noexcept {
-  constexpr std::array unfinished{401, 403, 407, 408, 425, 429};
-  return status < 500 && std::ranges::find(unfinished, status) == unfinished.end();
+  constexpr std::array retryable_statuses{401, 403, 407, 408, 425, 429};
+  return status < 500 && std::ranges::find(retryable_statuses, status) == retryable_statuses.end();
 }
 
 bool should_store_without_change(int status, const keys::StateSnapshot& snapshot,

@@ -33,17 +33,17 @@ class Fingerprint {
 
   // The digest of all headers except those that change with each attempt. Ignores order and the case of
   // names.
-  [[nodiscard]] const std::string& credentials() const { return credentials_; }
-  [[nodiscard]] std::string body() const;
+  [[nodiscard]] const std::string& credentials() const { return credentials_digest_; }
+  [[nodiscard]] std::string body() const;  // the digest of the body so far
 
  private:
-  std::string credentials_;
-  security::Sha256 body_;
+  std::string credentials_digest_;
+  security::Sha256 body_hash_;
   // Clients choose a new multipart boundary for each attempt (findings/openai-retry-changes-the-body.sh), so
   // `delimiter_substitute_` is hashed in place of each `delimiter_` (RFC 2046 5.1.1). Both are empty if the
   // body is not multipart.
   std::string delimiter_, delimiter_substitute_;
-  std::string tail_;  // the body's last bytes, not yet hashed because a delimiter may begin in them
+  std::string unhashed_tail_;  // the body's last bytes, not yet hashed because a delimiter may begin in them
 };
 
 // Whether a retry gets this response instead of running again. False if the response asks for credentials

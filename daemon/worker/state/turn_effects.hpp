@@ -41,26 +41,26 @@ class TurnEffects {
   // Returns the Helper of this type, which is constructed as T(*this) on first use.
   template <class T>
   [[nodiscard]] T& helper() {
-    auto found = std::ranges::find(helpers_, type_tag<T>, &Owned::first);
+    auto found = std::ranges::find(helpers_, type_tag<T>, &TypedHelper::first);
     if (found == helpers_.end()) found = helpers_.emplace(found, type_tag<T>, std::make_unique<T>(*this));
     return static_cast<T&>(*found->second);
   }
 
  private:
-  using Owned = std::pair<TypeTag, std::unique_ptr<Helper>>;
+  using TypedHelper = std::pair<TypeTag, std::unique_ptr<Helper>>;
 
-  void read(std::vector<http::Field>& head, http::Trailers&);
-  void run();
+  void parse_effect_headers(std::vector<http::Field>& head, http::Trailers&);
+  void apply_remaining();
 
   Context& context_;
   const IncomingRequest& request_;
   std::uint64_t transaction_id_ = 0;
   std::vector<api::Effect> effects_;
-  std::size_t next_ = 0;
-  bool is_in_run_ = false;
-  std::string fault_;
+  std::size_t next_effect_ = 0;
+  bool is_applying_ = false;  // effectType::apply is on the stack, so finish() must not recurse
+  std::string error_;
   OnEnd on_end_;
-  std::vector<Owned> helpers_;
+  std::vector<TypedHelper> helpers_;
 };
 
 }  // namespace ringside::worker

@@ -27,27 +27,28 @@ namespace ringside::worker {
 class Tunnel final : public FrameSink, public net::Flushable, public net::Deletable {
  public:
   explicit Tunnel(Context&);
-  void take(net::TunnelUpdate);
-  void drop_calls() { incoming_.drop_all(); }
+  void apply_update(net::TunnelUpdate);
+  void drop_calls() { incoming_.drop_all(); }  // ends all calls without a response
 
-  std::string& out() override { return pending_; }
+  // --- FrameSink: where the calls write their response frames
+  std::string& out() override { return pending_output_; }
   void wants_flush() override { context_.batch.flush(*this); }
-  bool has_room() override;
-  void resume() override;
+  bool has_room() override;  // whether another response frame fits
+  void resume() override;    // retries the received frames that had to wait for space
   void fail_protocol(std::uint32_t id, const std::string& why) override;
   void flush() override;
 
  private:
-  void take_frames();
+  void dispatch_frames();
 
   Context& context_;
-  std::function<void(std::string frames, std::size_t taken)> answer_;
-  std::string received_;       // frames that no call has consumed yet; bounded by the control thread
-  std::size_t taken_ = 0;      // bytes consumed since the last report to the control thread
-  std::string pending_;        // response frames to post to the control thread after this loop iteration
-  std::size_t unwritten_ = 0;  // response bytes that the control thread has yet to write to the peer
-  bool stalled_ = false;       // incoming_ had no space for the first frame of received_
-  bool was_full_ = false;      // has_room() has returned false, so senders wait for resume()
+  std::function<void(std::string frames, std::size_t removed)> post_to_control_;
+  std::string received_frames_;     // frames that no call has consumed yet; bounded by the control thread
+  std::size_t consumed_bytes_ = 0;  // bytes consumed since the last report to the control thread
+  std::string pending_output_;      // response frames to post to the control thread after this loop iteration
+  std::size_t unwritten_bytes_ = 0;  // response bytes that the control thread has yet to write to the peer
+  bool stalled_ = false;             // incoming_ had no space for the first frame of received_frames_
+  bool was_full_ = false;            // has_room() has returned false, so senders wait for resume()
   IncomingCalls incoming_;
 };
 
@@ -60,8 +61,9 @@ class Relay {
   void accept_client(net::Socket);
   void accept_peer(net::Socket, std::string_view first_bytes);
   void accept_peer(net::Stream&&);
-  void take(net::TunnelUpdate);
+  void take(net::TunnelUpdate);  // passes the control thread's update to its Tunnel
 
+  // These return the connection for a new call, and open one if necessary.
   TchannelSession& to_peer(const std::string& address, int hop);
   TchannelSession& to_app();
 
@@ -71,12 +73,13 @@ class Relay {
   void on_view();
   void end_plain(const security::PeerSecurity&);  // ends plaintext connections that are now forbidden
   void drain();                                   // tells accepted connections that this node is leaving
-  [[nodiscard]] bool drained() const { return clients_ == 0 && peers_ == 0; }
+  // No accepted connection is left.
+  [[nodiscard]] bool drained() const { return client_connections_ == 0 && peer_connections_ == 0; }
 
  private:
-  TchannelSession& add(TchannelSession::Side);
+  TchannelSession& add_session(TchannelSession::Side);
   void on_closed(TchannelSession&);
-  void count(TchannelSession::Side, int change);
+  void count_connection(TchannelSession::Side, int change);
 
   Context& context_;
   OnIdle on_idle_;
@@ -84,7 +87,7 @@ class Relay {
   std::map<std::pair<std::string, int>, TchannelSession*> to_peers_;  // by address and hop count
   std::vector<TchannelSession*> to_app_;
   std::map<std::uint64_t, std::unique_ptr<Tunnel>> tunnels_;  // by TunnelUpdate::connection
-  std::size_t clients_ = 0, peers_ = 0;
+  std::size_t client_connections_ = 0, peer_connections_ = 0;
 };
 
 }  // namespace ringside::worker

@@ -20,10 +20,10 @@ using tchannel::FrameType;
 static_assert(limits::replay_bytes >= tchannel::frame_bytes_max, "the first frame of a call is always kept");
 
 // The prefix of ringside's own errors on every TChannel connection: "ringside: not_owner: ...".
-constexpr std::string_view our_prefix = "ringside: ";
+constexpr std::string_view error_prefix = "ringside: ";
 
-std::string our_text(api::Code code, std::string_view detail) {
-  return std::string(our_prefix) + std::string(api::row(code).name) + ": " + std::string(detail);
+std::string error_text(api::Code code, std::string_view detail) {
+  return std::string(error_prefix) + std::string(api::row(code).name) + ": " + std::string(detail);
 }
 
 // Whether another ringside refused the call without running it, so that the key's owner must be looked up
@@ -32,7 +32,7 @@ std::string our_text(api::Code code, std::string_view detail) {
 bool asks_for_new_lookup(const tchannel::Error& error) {
   static constexpr std::array codes{api::Code::not_owner, api::Code::not_joined, api::Code::draining};
   return error.code == ErrorCode::declined && std::ranges::any_of(codes, [&](api::Code code) {
-           return error.message.starts_with(our_text(code, ""));
+           return error.message.starts_with(error_text(code, ""));
          });
 }
 
@@ -61,7 +61,7 @@ ErrorCode error_code(api::Code code) {
 
 RelayCall::RelayCall(Context& context, IncomingCalls& table, FrameSink& caller, std::uint32_t id, int hops)
     : context_(context),
-      table_(table),
+      incoming_calls_(table),
       caller_(caller),
       id_(id),
       hops_(hops),
@@ -80,7 +80,7 @@ void RelayCall::start(std::string_view frame, const tchannel::RequestHead& head)
   request_ended_ = !head.more;
   tracing_ = head.tracing;
   key_ = head.shard_key.value_or(std::string_view());
-  kept_ = frame;
+  request_copy_ = frame;
   if (hops_ > 0) context_.metrics.requests_received.add();
   const auto& config = context_.config.forward;
   if (context_.draining) return refuse(api::Code::draining, context_.view->name + " is leaving");
@@ -104,27 +104,27 @@ void RelayCall::start(std::string_view frame, const tchannel::RequestHead& head)
   perform(request_.start({now, facts(now).cluster, true}));
 }
 
-bool RelayCall::takes(std::size_t bytes) {
+bool RelayCall::has_room_for(std::size_t bytes) {
   if (!request_.active()) return true;
-  return sent_ ? callee_->has_room() : kept_.size() + bytes <= limits::replay_bytes;
+  return sent_ ? callee_->has_room() : request_copy_.size() + bytes <= limits::replay_bytes;
 }
 
-void RelayCall::request_frame(std::string_view frame, bool more) {
+void RelayCall::relay_request_frame(std::string_view frame, bool more) {
   request_ended_ = !more;
-  if (keeping_ && kept_.size() + frame.size() <= limits::replay_bytes) {
-    kept_ += frame;
+  if (can_replay_ && request_copy_.size() + frame.size() <= limits::replay_bytes) {
+    request_copy_ += frame;
   } else {
-    stop_keeping();
+    drop_request_copy();
   }
   if (!sent_) return;
   context_.metrics.call_request_bytes.add(frame.size());
   callee_->relay(callee_id_, frame);
 }
 
-void RelayCall::cancelled(std::string_view frame, const std::string& why) {
+void RelayCall::on_cancel_frame(std::string_view frame, const std::string& why) {
   if (sent_) {
     callee_->relay(callee_id_, frame);
-    release();
+    detach_callee();
   }
   context_.metrics.calls_cancelled.add();
   answer_error(ErrorCode::cancelled, why.empty() ? "cancelled by the caller" : why);
@@ -138,7 +138,7 @@ void RelayCall::resume_callee() {
 void RelayCall::abandon() {
   if (!request_.active()) return;
   context_.metrics.calls_cancelled.add();
-  end();
+  free_resources();
 }
 
 // --- actions of forward::Request
@@ -146,42 +146,42 @@ void RelayCall::abandon() {
 forward::Facts RelayCall::facts(Instant now) const {
   const ownership::Place place =
       place_of(context_, key_, request_.routing().key_hash(), {.may_stand_in = true}, now);
-  return {now, cluster_of(context_, place, hops_), keeping_};
+  return {now, cluster_of(context_, place, hops_), can_replay_};
 }
 
 // Carries out the action that forward::Request has chosen. Actions that apply only to HTTP are ignored.
 void RelayCall::perform(const forward::Action& action) {
   if (request_.wake_at() != never) timer_.at(request_.wake_at());
-  count_at_app();
+  update_at_app_metric();
   if (const auto* attempt = std::get_if<forward::SendToPeer>(&action)) {
     context_.metrics.requests_forwarded.add();
     if (attempt->number > 1) context_.metrics.retries.add();
     const std::string address(attempt->to.address);
     const Fault* fault = context_.fault_towards(address);
-    if (fault == nullptr) return try_member(address);
+    if (fault == nullptr) return send_to_member(address);
     context_.ring_waiters.leave(*this);
     delayed_to_ = address;
-    request_.fault_injected(noticed_at(*fault, Clock::now()), fault->drop);
+    request_.fault_injected(fault_ends_at(*fault, Clock::now()), fault->drop);
     return timer_.at(request_.wake_at());
   }
-  if (std::holds_alternative<forward::SendToApp>(action)) return try_app();
+  if (std::holds_alternative<forward::SendToApp>(action)) return send_to_app();
   if (std::holds_alternative<forward::Wait>(action)) {
     if (!RingWaiters::contains(*this) && !context_.ring_waiters.enter(*this, limits::replay_bytes))
       refuse(api::Code::overloaded, "too many calls are waiting for their key to get an owner");
     return;
   }
-  if (const auto* delivery = std::get_if<forward::Deliver>(&action))
-    return delivery->lost ? lost(false, "dropped by an injected fault (/v1/faults)")
-                          : try_member(delayed_to_);
+  if (const auto* delayed_send = std::get_if<forward::Deliver>(&action))
+    return delayed_send->lost ? on_connection_lost(false, "dropped by an injected fault (/v1/faults)")
+                              : send_to_member(delayed_to_);
   if (const auto* end = std::get_if<forward::GiveUp>(&action)) give_up(*end);
 }
 
-void RelayCall::count_at_app() {
+void RelayCall::update_at_app_metric() {
   const bool at_app = request_.at_app();
   if (std::exchange(counted_at_app_, at_app) != at_app) context_.metrics.app_open.add(at_app ? 1 : -1);
 }
 
-void RelayCall::try_app() {
+void RelayCall::send_to_app() {
   const auto& app = context_.view->app_settings;
   if (app.address.empty())
     return refuse(api::Code::app_down, "this node has no app (app.address is not set)");
@@ -190,14 +190,14 @@ void RelayCall::try_app() {
                                                " is called over HTTP (app.protocol); a TChannel app "
                                                "needs app.protocol: tchannel");
   context_.metrics.requests_local.add();
-  try_at(context_.relay->to_app());
+  send_on(context_.relay->to_app());
 }
 
-void RelayCall::try_member(const std::string& address) {
-  try_at(context_.relay->to_peer(address, hops_ + 1));
+void RelayCall::send_to_member(const std::string& address) {
+  send_on(context_.relay->to_peer(address, hops_ + 1));
 }
 
-void RelayCall::try_at(TchannelSession& session) {
+void RelayCall::send_on(TchannelSession& session) {
   context_.ring_waiters.leave(*this);
   const auto id = session.attach(*this);
   if (!id)
@@ -205,10 +205,10 @@ void RelayCall::try_at(TchannelSession& session) {
                   std::to_string(limits::relay_calls) + " calls are in flight on one connection");
   callee_ = &session;
   callee_id_ = *id;
-  if (session.is_open()) opened();
+  if (session.is_open()) on_callee_open();
 }
 
-void RelayCall::opened() {
+void RelayCall::on_callee_open() {
   const Instant now = Clock::now();
   const auto left = std::chrono::floor<Millis>(request_.deadline() - now).count();
   if (left <= 0) return give_up({forward::Failure::no_answer, false});
@@ -216,13 +216,13 @@ void RelayCall::opened() {
   sent_ = true;
   std::string& out = callee_->out();
   const std::size_t begin = out.size();
-  for (std::string_view rest = kept_; !rest.empty();) {
+  for (std::string_view rest = request_copy_; !rest.empty();) {
     const std::size_t size = tchannel::frame_size(rest);
     tchannel::write_with_id(out, rest.substr(0, size), callee_id_);
     rest.remove_prefix(size);
   }
   tchannel::patch_ttl(out, begin, static_cast<std::uint32_t>(left));
-  context_.metrics.call_request_bytes.add(kept_.size());
+  context_.metrics.call_request_bytes.add(request_copy_.size());
   callee_->wants_flush();
   caller_.resume();
 }
@@ -263,22 +263,22 @@ void RelayCall::refuse(api::Code code, const std::string& detail) {
   metrics.calls_refused.add();
   const bool executed_maybe = api::row(code).executed_maybe;
   (executed_maybe ? metrics.errors_executed_maybe : metrics.errors_executed_no).add();
-  answer_error(error_code(code), our_text(code, detail));
+  answer_error(error_code(code), error_text(code, detail));
 }
 
 void RelayCall::answer_error(ErrorCode code, const std::string& message) {
   caller_.send(id_, tchannel::Error{code, tracing_, message});
-  finish();
+  end_and_remove();
 }
 
 // --- from the connection of the current attempt
 
-bool RelayCall::response_frame(std::string_view frame, const tchannel::ResponseHead* head, bool more) {
+bool RelayCall::relay_response_frame(std::string_view frame, const tchannel::ResponseHead* head, bool more) {
   auto& metrics = context_.metrics;
   if (head != nullptr) {
     if (!sent_ || request_.has_response()) return false;
     request_.response_began(Clock::now(), false);
-    stop_keeping();
+    drop_request_copy();
     if (request_.routing().rerouted()) metrics.reroutes.add();
     app_error_ = head->code != 0;
   } else if (!request_.has_response()) {
@@ -287,29 +287,30 @@ bool RelayCall::response_frame(std::string_view frame, const tchannel::ResponseH
   metrics.call_response_bytes.add(frame.size());
   caller_.relay(id_, frame);
   if (more) return true;
-  answered_ = true;
+  response_ended_ = true;
   (app_error_ ? metrics.calls_app_error : metrics.calls_ok).add();
-  finish();
+  end_and_remove();
   return true;
 }
 
-void RelayCall::error_frame(std::string_view frame, const tchannel::Error& error) {
+void RelayCall::on_error_frame(std::string_view frame, const tchannel::Error& error) {
   const auto repeats_lookup = [this] {
     return hops_ == 0 || request_.routing().owned_lately(Clock::now(), facts().cluster);
   };
   const bool from_member = !request_.routing().local();
   if (from_member && !request_.has_response() && asks_for_new_lookup(error) && repeats_lookup()) {
-    release();
+    detach_callee();
     last_failure_ = error.message;
     return perform(request_.failed(facts(), forward::Outcome::ring_differs));
   }
-  answered_ = request_ended_ = true;  // the callee has ended the call, so end() need not send a cancel
+  response_ended_ = request_ended_ =
+      true;  // the callee has ended the call, so free_resources() need not send a cancel
   context_.metrics.calls_error.add();
   caller_.relay(id_, frame);
-  finish();
+  end_and_remove();
 }
 
-void RelayCall::lost(bool maybe_executed, const std::string& why) {
+void RelayCall::on_connection_lost(bool maybe_executed, const std::string& why) {
   callee_ = nullptr;
   sent_ = false;
   last_failure_ = why;
@@ -321,7 +322,7 @@ void RelayCall::lost(bool maybe_executed, const std::string& why) {
 // --- ending the call
 
 // Detaches this call from the connection of the current attempt.
-void RelayCall::release() {
+void RelayCall::detach_callee() {
   TchannelSession* callee = std::exchange(callee_, nullptr);
   sent_ = false;
   if (callee == nullptr) return;
@@ -330,47 +331,50 @@ void RelayCall::release() {
 }
 
 // Releases the call's resources. If the request or the response is incomplete, the callee is sent a cancel.
-void RelayCall::end() {
+void RelayCall::free_resources() {
   context_.ring_waiters.leave(*this);
-  if (sent_ && !(answered_ && request_ended_))
+  if (sent_ && !(response_ended_ && request_ended_))
     callee_->send(callee_id_, tchannel::Cancel{1, tracing_, "the caller is no longer waiting"});
-  release();
+  detach_callee();
   request_.ended();
-  count_at_app();
+  update_at_app_metric();
   timer_.cancel();
-  stop_keeping();
+  drop_request_copy();
   context_.metrics.calls_in_flight.add(-1);
 }
 
-void RelayCall::finish() {
-  end();
+void RelayCall::end_and_remove() {
+  free_resources();
   caller_.resume();
-  table_.remove(id_);
+  incoming_calls_.remove(id_);
 }
 
-void RelayCall::stop_keeping() {
-  keeping_ = false;
-  std::string().swap(kept_);
+void RelayCall::drop_request_copy() {
+  can_replay_ = false;
+  std::string().swap(request_copy_);
 }
 
 IncomingCalls::IncomingCalls(Context& context, FrameSink& connection, int hops)
-    : context_(context), connection_(connection), hops_(hops), control_(context.io, context.timers, *this) {}
+    : context_(context),
+      connection_(connection),
+      hops_(hops),
+      ringpop_calls_(context.io, context.timers, *this) {}
 
-bool IncomingCalls::take(const tchannel::FrameView& frame) {
-  if (frame.type == FrameType::call_req) return begin(frame);
+bool IncomingCalls::receive_frame(const tchannel::FrameView& frame) {
+  if (frame.type == FrameType::call_req) return begin_call(frame);
   if (frame.type == FrameType::cancel) return cancel(frame);
   return continue_call(frame);
 }
 
-bool IncomingCalls::begin(const tchannel::FrameView& frame) {
+bool IncomingCalls::begin_call(const tchannel::FrameView& frame) {
   if (!connection_.has_room()) return false;  // the output needs space in case the call is refused at once
   const auto head = tchannel::parse_request_head(frame.payload);
   if (!head) return reject_frame(frame.id, "malformed call: " + net::text_of(head.error()));
   if (head->ttl_ms == 0) return reject_frame(frame.id, "the ttl of a call must not be 0");
-  if (calls_.contains(frame.id) || control_.contains(frame.id))
+  if (calls_.contains(frame.id) || ringpop_calls_.contains(frame.id))
     return reject_frame(frame.id, "call id " + std::to_string(frame.id) + " is still open");
   if (head->service == ringpop::service) {
-    control_.take(frame);
+    ringpop_calls_.take(frame);
     return true;
   }
   if (calls_.size() >= limits::relay_calls) {
@@ -386,25 +390,25 @@ bool IncomingCalls::begin(const tchannel::FrameView& frame) {
 
 // A continuation frame with an unknown id is dropped, because its call has already ended.
 bool IncomingCalls::continue_call(const tchannel::FrameView& frame) {
-  if (control_.contains(frame.id)) {
-    control_.take(frame);
+  if (ringpop_calls_.contains(frame.id)) {
+    ringpop_calls_.take(frame);
     return true;
   }
   const auto found = calls_.find(frame.id);
   if (found == calls_.end()) return true;
   const auto more = tchannel::parse_more(frame.payload);
   if (!more) return reject_frame(frame.id, "malformed call: " + net::text_of(more.error()));
-  if (!found->second->takes(frame.size)) return false;
-  found->second->request_frame(tchannel::bytes_of(frame), *more);
+  if (!found->second->has_room_for(frame.size)) return false;
+  found->second->relay_request_frame(tchannel::bytes_of(frame), *more);
   return true;
 }
 
 bool IncomingCalls::cancel(const tchannel::FrameView& frame) {
   const auto cancel = tchannel::parse_cancel(frame.payload);
   if (!cancel) return reject_frame(frame.id, "malformed cancel: " + net::text_of(cancel.error()));
-  control_.cancel(frame.id);
+  ringpop_calls_.cancel(frame.id);
   const auto found = calls_.find(frame.id);
-  if (found != calls_.end()) found->second->cancelled(tchannel::bytes_of(frame), cancel->why);
+  if (found != calls_.end()) found->second->on_cancel_frame(tchannel::bytes_of(frame), cancel->why);
   return true;
 }
 
@@ -433,7 +437,7 @@ void IncomingCalls::drop_all() {
     call->abandon();
     context_.batch.delete_later(std::move(call), nullptr);
   }
-  control_.drop_all();
+  ringpop_calls_.drop_all();
 }
 
 void IncomingCalls::remove(std::uint32_t id) {

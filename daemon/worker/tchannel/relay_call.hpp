@@ -58,45 +58,48 @@ class RelayCall final : public RingWaiter, public net::Deletable {
 
   // --- from the caller's connection
   void start(std::string_view frame, const tchannel::RequestHead&);
-  [[nodiscard]] bool takes(std::size_t bytes);  // whether a request frame fits; if not, retry on resume()
-  void request_frame(std::string_view frame, bool more);
-  void cancelled(std::string_view frame, const std::string& why);
+  [[nodiscard]] bool has_room_for(
+      std::size_t bytes);  // whether a request frame fits; if not, retry on resume()
+  void relay_request_frame(std::string_view frame, bool more);
+  void on_cancel_frame(std::string_view frame, const std::string& why);
   void abandon();        // the caller's connection is gone
   void resume_callee();  // the caller's connection has space for the response
 
   // --- from the connection of the current attempt
-  void opened();                                                      // the connection is ready for frames
-  [[nodiscard]] bool takes_response() { return caller_.has_room(); }  // false: retry after resume()
+  // These three serve ringpop_calls_: a call is complete, its result is ready, or its frames are invalid.
+  void on_callee_open();  // the connection is ready for frames
+  [[nodiscard]] bool has_room_for_response() { return caller_.has_room(); }  // false: retry after resume()
   // Takes a response frame; `head` is null except for the first. Returns false if it is out of sequence.
-  [[nodiscard]] bool response_frame(std::string_view frame, const tchannel::ResponseHead* head, bool more);
-  void error_frame(std::string_view frame, const tchannel::Error&);
+  [[nodiscard]] bool relay_response_frame(std::string_view frame, const tchannel::ResponseHead* head,
+                                          bool more);
+  void on_error_frame(std::string_view frame, const tchannel::Error&);
   // The connection has failed.
-  void lost(bool maybe_executed, const std::string& why);
+  void on_connection_lost(bool maybe_executed, const std::string& why);
   void resume_caller() { caller_.resume(); }  // the callee's connection has space
 
-  void ring_changed() override;
+  void ring_changed() override;  // called while the call waits for its key to get an owner
 
  private:
   void perform(const forward::Action&);
   // The time and the cluster's state, which forward::Request needs with each event.
   [[nodiscard]] forward::Facts facts(Instant now = Clock::now()) const;
-  void count_at_app();
-  void try_app();
-  void try_at(TchannelSession&);
-  void try_member(const std::string& address);
+  void update_at_app_metric();
+  void send_to_app();
+  void send_on(TchannelSession&);
+  void send_to_member(const std::string& address);
   void give_up(const forward::GiveUp&);
   void refuse(api::Code, const std::string& detail);
   void answer_error(tchannel::ErrorCode, const std::string& message);
   // Detaches this call from the callee's connection.
-  void release();
-  // Frees the call's resources. finish() also removes the call from its table.
-  void end();
-  void finish();
+  void detach_callee();
+  // Frees the call's resources. end_and_remove() also removes the call from its table.
+  void free_resources();
+  void end_and_remove();
   // Drops the copy of the request, so that it can no longer be retried.
-  void stop_keeping();
+  void drop_request_copy();
 
   Context& context_;
-  IncomingCalls& table_;
+  IncomingCalls& incoming_calls_;
   FrameSink& caller_;
   std::uint32_t id_;
   int hops_;
@@ -112,11 +115,11 @@ class RelayCall final : public RingWaiter, public net::Deletable {
   bool sent_ = false;            // frames were written to `callee_`
   bool counted_at_app_ = false;  // the call is counted in metrics.app_open; a drain waits for such calls
 
-  std::string kept_;  // the request frames so far, buffered for a retry while `keeping_` is set
-  bool keeping_ = true;
+  std::string request_copy_;  // the request frames so far, buffered for a retry while `can_replay_` is set
+  bool can_replay_ = true;
   bool request_ended_ = false;
-  bool answered_ = false;   // the response is complete
-  bool app_error_ = false;  // the response reports an application error
+  bool response_ended_ = false;  // the response is complete
+  bool app_error_ = false;       // the response reports an application error
   net::Timer timer_;
 };
 
@@ -132,14 +135,15 @@ class IncomingCalls final : private net::ServedCalls::Owner {
   void set_hops(int hops) { hops_ = hops; }
   // Takes a call req, its continuation or a cancel. Returns false if there is no space for the frame; pass it
   // again after resume().
-  [[nodiscard]] bool take(const tchannel::FrameView&);
-  [[nodiscard]] bool empty() const { return calls_.empty() && control_.size() == 0; }
+  [[nodiscard]] bool receive_frame(const tchannel::FrameView&);
+  [[nodiscard]] bool empty() const { return calls_.empty() && ringpop_calls_.size() == 0; }
   void resume_callees();          // this connection has space for more response frames
   void drop_all();                // the connection is gone, so no response is needed
   void remove(std::uint32_t id);  // called by a call that has ended
 
  private:
-  bool begin(const tchannel::FrameView&);
+  // These four return false if there is no space for the frame, and true if it has been consumed.
+  bool begin_call(const tchannel::FrameView&);
   bool continue_call(const tchannel::FrameView&);
   bool cancel(const tchannel::FrameView&);
   bool reject_frame(std::uint32_t id, const std::string& why);
@@ -154,7 +158,7 @@ class IncomingCalls final : private net::ServedCalls::Owner {
   FrameSink& connection_;
   int hops_;
   boost::unordered_flat_map<std::uint32_t, std::unique_ptr<RelayCall>> calls_;
-  net::ServedCalls control_;
+  net::ServedCalls ringpop_calls_;
 };
 
 }  // namespace ringside::worker

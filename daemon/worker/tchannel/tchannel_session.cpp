@@ -19,7 +19,7 @@ TchannelSession::TchannelSession(Context& context, Side side, OnClosed on_closed
       connection_(
           context.io, context.timers, *this,
           {.stall_time = std::min<Duration>(limits::relay_stall_time, context.config.forward.idle_timeout)}),
-      watch_(context.timers, *this),
+      peer_watch_(context.timers, *this),
       incoming_(context, *this, 0) {}
 
 // --- the connection
@@ -27,9 +27,10 @@ TchannelSession::TchannelSession(Context& context, Side side, OnClosed on_closed
 void TchannelSession::dial(const std::vector<Address>& to, Duration timeout, int hop) {
   hop_ = hop;
   if (!to.empty()) target_ = to.front().to_string();
-  if (side_ == Side::owner) member_ = context_.name_of(target_);
+  if (side_ == Side::owner) member_name_ = context_.name_of(target_);
   const auto* tls = side_ == Side::owner ? context_.security.dials_with() : nullptr;
-  connection_.dial(to, timeout, tls == nullptr ? nullptr : tls->dial(security::Protocol::calls, member_));
+  connection_.dial(to, timeout,
+                   tls == nullptr ? nullptr : tls->dial(security::Protocol::calls, member_name_));
 }
 
 void TchannelSession::on_connected(int fd) {
@@ -39,29 +40,29 @@ void TchannelSession::on_connected(int fd) {
 // Returns this side's handshake data. The dialling side omits its address, so that the other side doesn't use
 // this connection for its own calls.
 net::TchannelSelf TchannelSession::introduction() const {
-  net::TchannelSelf self{std::string(dialled() ? net::nowhere : context_.self_address),
+  net::TchannelSelf self{std::string(is_outgoing() ? net::nowhere : context_.self_address),
                          "ringside[" + std::to_string(::getpid()) + "]", RINGSIDE_VERSION, hop_};
-  if (with_member()) self.cluster = own_cluster();
+  if (is_with_member()) self.cluster = own_cluster();
   return self;
 }
 
 void TchannelSession::on_open(net::TchannelIdentity&& peer) {
   incoming_.set_hops(incoming_hops(peer));
-  if (with_member() && !may_be_same_cluster(own_cluster(), peer.cluster))
+  if (is_with_member() && !may_be_same_cluster(own_cluster(), peer.cluster))
     return refuse_other_cluster(peer.cluster);
-  begin_watch();
-  const auto waiting = outgoing_;  // a copy: opened() may end a call, which removes it from outgoing_
+  begin_peer_watch();
+  const auto waiting = outgoing_;  // a copy: on_callee_open() may end a call, which removes it from outgoing_
   for (const auto& [id, call] : waiting)
-    if (outgoing_.contains(id)) call->opened();
-  if (context_.draining && !dialled()) drain();
+    if (outgoing_.contains(id)) call->on_callee_open();
+  if (context_.draining && !is_outgoing()) drain();
 }
 
 // Refuses a connection with a member of another cluster, before any call is made. This happens when the
 // dialled address used to belong to a member of the dialling side's cluster.
-void TchannelSession::refuse_other_cluster(const ClusterId& theirs) {
+void TchannelSession::refuse_other_cluster(const ClusterId& other_cluster_id) {
   if (side_ == Side::owner)
-    return connection_.close(
-        {Errc::other_cluster, "a different member, of " + to_text(theirs) + ", is at that address"});
+    return connection_.close({Errc::other_cluster, "a different member, of " + to_text(other_cluster_id) +
+                                                       ", is at that address"});
   context_.metrics.links_other_cluster.add();
   connection_.leave();
 }
@@ -81,7 +82,7 @@ void TchannelSession::on_calls_aborted(const net::CallFailure& failure) {
 }
 
 void TchannelSession::on_closed(const net::CallFailure& failure) {
-  watch_.end();
+  peer_watch_.end();
   incoming_.drop_all();
   on_closed_(*this);  // before fail_calls(): a call that is retried must not find this connection
   fail_calls(failure);
@@ -89,7 +90,7 @@ void TchannelSession::on_closed(const net::CallFailure& failure) {
 
 void TchannelSession::fail_calls(const net::CallFailure& failure) {
   for (const auto& [id, call] : std::exchange(outgoing_, {}))
-    call->lost(failure.maybe_executed, failure.message);
+    call->on_connection_lost(failure.maybe_executed, failure.message);
 }
 
 // --- calls that are sent over this connection
@@ -98,7 +99,7 @@ std::optional<std::uint32_t> TchannelSession::attach(RelayCall& call) {
   if (outgoing_.size() >= limits::relay_calls) return std::nullopt;
   const std::uint32_t id = connection_.take_id(outgoing_);
   outgoing_.emplace(id, &call);
-  begin_watch();
+  begin_peer_watch();
   return id;
 }
 
@@ -112,11 +113,11 @@ void TchannelSession::set_liveness(Liveness liveness) {
     return connection_.close({Errc::connection_lost, why_given_up(is_stale())});
   if (liveness == Liveness::dead && unused())
     return give_up();  // resets TCP, so that the kernel discards timed-out calls in its send buffer
-  watch_.set_liveness(liveness);
+  peer_watch_.set_liveness(liveness);
 }
 
-void TchannelSession::begin_watch() {
-  if (side_ == Side::owner && is_open() && awaits_answer()) watch_.begin();
+void TchannelSession::begin_peer_watch() {
+  if (side_ == Side::owner && is_open() && awaits_answer()) peer_watch_.begin();
 }
 
 void TchannelSession::send_ping() {
@@ -131,14 +132,14 @@ void TchannelSession::give_up() {
 // --- frames in
 
 void TchannelSession::on_heard(std::size_t bytes) {
-  watch_.heard();
+  peer_watch_.heard();
   if (side_ == Side::client) context_.metrics.bytes_in.add(bytes);
 }
 
 bool TchannelSession::on_frame(const FrameView& frame) {
   if (frame.type == FrameType::call_res || frame.type == FrameType::call_res_continue)
     return on_response(frame);
-  if (frame.type != FrameType::ping_req) return incoming_.take(frame);
+  if (frame.type != FrameType::ping_req) return incoming_.receive_frame(frame);
   if (!has_room()) return false;
   connection_.answer_ping(frame.id);
   return true;
@@ -148,7 +149,7 @@ bool TchannelSession::on_response(const FrameView& frame) {
   const auto found = outgoing_.find(frame.id);
   if (found == outgoing_.end()) return true;  // the call has already ended, so the frame is dropped
   RelayCall& call = *found->second;
-  if (!call.takes_response()) return false;
+  if (!call.has_room_for_response()) return false;
   const bool first = frame.type == FrameType::call_res;
   const auto head = first ? tchannel::parse_response_head(frame.payload) : tchannel::ResponseHead{};
   const auto more = tchannel::parse_more(frame.payload);
@@ -156,7 +157,7 @@ bool TchannelSession::on_response(const FrameView& frame) {
     fail_protocol(frame.id, "malformed response: " + net::text_of(!head ? head.error() : more.error()));
     return true;
   }
-  if (!call.response_frame(tchannel::bytes_of(frame), first ? &*head : nullptr, *more))
+  if (!call.relay_response_frame(tchannel::bytes_of(frame), first ? &*head : nullptr, *more))
     fail_protocol(frame.id, first ? "a response began twice"
                                   : "a continuation frame arrived before its response began");
   return true;
@@ -164,19 +165,19 @@ bool TchannelSession::on_response(const FrameView& frame) {
 
 void TchannelSession::on_error(const FrameView& frame, const tchannel::Error& error) {
   const auto found = outgoing_.find(frame.id);
-  if (found != outgoing_.end()) found->second->error_frame(tchannel::bytes_of(frame), error);
+  if (found != outgoing_.end()) found->second->on_error_frame(tchannel::bytes_of(frame), error);
 }
 
 // --- frames out
 
 void TchannelSession::wants_flush() {
   if (connection_.is_closed()) return;
-  if (with_member()) return context_.batch.flush_link(*this);
+  if (is_with_member()) return context_.batch.flush_link(*this);
   context_.batch.flush(*this);
 }
 
 void TchannelSession::flush() {
-  if (watch_.may_be_cut_off() && connection_.ending() && unused()) return give_up();
+  if (peer_watch_.may_be_cut_off() && connection_.ending() && unused()) return give_up();
   if (side_ == Side::client && is_open()) context_.metrics.bytes_out.add(out().size());
   connection_.flush();
 }

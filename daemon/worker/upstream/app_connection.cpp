@@ -57,9 +57,9 @@ void AppConnection::connect(const std::vector<Address>& app) {
 void AppConnection::on_connected(Result<net::Socket> socket) {
   if (!socket) {
     const auto error = socket.error();
-    HttpExchange& served = detach();
+    HttpExchange& served_exchange = detach();
     close();
-    return served.app_unreachable(error.message(), net::nobody_listens(error));
+    return served_exchange.app_unreachable(error.message(), net::nobody_listens(error));
   }
   stream_.emplace(std::move(*socket), *this, reply_buffer_max);
   stream_->read();
@@ -67,32 +67,32 @@ void AppConnection::on_connected(Result<net::Socket> socket) {
   wants_flush();
 }
 
-bool AppConnection::watch_app() {
-  if (watch_ || !may_watch_) return may_watch_;
-  watch_ = pool_.app_sockets_.watch(stream_->descriptor(), [this](std::uint64_t bytes_read) {
-    read_by_app_ = bytes_read;
+bool AppConnection::watch_app_reads() {
+  if (read_watch_ || !can_watch_reads_) return can_watch_reads_;
+  read_watch_ = pool_.app_sockets_.watch(stream_->descriptor(), [this](std::uint64_t bytes_read) {
+    bytes_read_by_app_ = bytes_read;
     if (phase_ == Phase::lost) resend_if_unread();
   });
-  return may_watch_ = watch_ != nullptr;
+  return can_watch_reads_ = read_watch_ != nullptr;
 }
 
-void AppConnection::start(HttpExchange& exchange, bool end, bool last) {
+void AppConnection::start(HttpExchange& exchange, bool end, bool is_last_request) {
   assert(phase_ == Phase::idle);
   attach(exchange.attempt());
-  phase_ = Phase::asked;
-  number_ = ++pool_.requests_;
-  kept_ = stream_.has_value();
-  is_last_request_ = last;
-  written_before_ = written_;
+  phase_ = Phase::awaiting_response;
+  request_number_ = ++pool_.requests_started_;
+  is_reused_ = stream_.has_value();
+  is_last_request_ = is_last_request;
+  bytes_before_request_ = bytes_written_;
   request_ended_ = end;
-  interim_ = 0;
-  answered_ = {};
-  if (kept_ && pool_.should_sample()) since_.asked = Clock::now();
+  interim_responses_ = 0;
+  response_summary_ = {};
+  if (is_reused_ && pool_.should_sample()) since_.request_began = Clock::now();
   http::RequestHead& head = exchange.head();
   if (end && head.framing.kind == http::BodyKind::chunked) head.framing = {};  // the body was empty
   chunked_request_ = head.framing.kind == http::BodyKind::chunked;
   if (chunked_request_ && !exchange.forwarding().awaits_continue()) {
-    request_ = Request::gathered;
+    request_headers_ = RequestHeaders::held_back;
   } else {
     write_head();
   }
@@ -100,18 +100,18 @@ void AppConnection::start(HttpExchange& exchange, bool end, bool last) {
 }
 
 // Lets `append` add to the output, and counts those bytes.
-void AppConnection::write(const auto& append) {
+void AppConnection::write_counted(const auto& append) {
   const std::size_t before = out().size();
   append(out());
-  written_ += out().size() - before;
+  bytes_written_ += out().size() - before;
 }
 
 void AppConnection::write_head() {
   http::RequestHead& head = exchange()->head();
   is_last_request_ = is_last_request_ || has_unusual_body(head);
   head.keep_alive = !is_last_request_;
-  write([&head](std::string& out) { http1::write(out, head); });
-  request_ = Request::written;
+  write_counted([&head](std::string& out) { http1::write(out, head); });
+  request_headers_ = RequestHeaders::written;
 }
 
 void AppConnection::wants_flush() {
@@ -119,10 +119,10 @@ void AppConnection::wants_flush() {
 }
 
 void AppConnection::send_body(std::string_view data) {
-  if (request_ == Request::gathered) {
-    gathered_.append(data);
+  if (request_headers_ == RequestHeaders::held_back) {
+    held_body_.append(data);
     if (exchange()->body_finished() || exchange()->body_room() > 0) return;
-    send_gathered();  // the exchange's body buffer is full, so we can't wait for the end
+    send_held_request();  // the exchange's body buffer is full, so we can't wait for the end
   } else {
     append_body(data);
   }
@@ -130,39 +130,39 @@ void AppConnection::send_body(std::string_view data) {
 }
 
 void AppConnection::append_body(std::string_view data) {
-  if (chunked_request_) return write([data](std::string& out) { http1::write_chunk(out, data); });
-  written_ += data.size();
-  if (request_ == Request::sent && data.size() >= limits::long_piece_bytes)
+  if (chunked_request_) return write_counted([data](std::string& out) { http1::write_chunk(out, data); });
+  bytes_written_ += data.size();
+  if (request_headers_ == RequestHeaders::sent && data.size() >= limits::long_piece_bytes)
     return stream_->send_through(data);
   out().append(data);
 }
 
 // Sends the held-back headers and the body so far. Uses Content-Length if the body is complete.
-void AppConnection::send_gathered() {
+void AppConnection::send_held_request() {
   if (request_ended_) {
     http::RequestHead& head = exchange()->head();
-    head.framing = {gathered_.empty() ? http::BodyKind::none : http::BodyKind::length, gathered_.size()};
+    head.framing = {held_body_.empty() ? http::BodyKind::none : http::BodyKind::length, held_body_.size()};
     chunked_request_ = false;
   }
   write_head();
-  append_body(gathered_);
-  std::string().swap(gathered_);
+  append_body(held_body_);
+  std::string().swap(held_body_);
 }
 
 void AppConnection::send_end(const http::Trailers& trailers) {
   if (phase_ == Phase::tunnel) {
     request_ended_ = true;
     stream_->end_output();
-    if (reply_over_) end_tunnel();
+    if (app_ended_tunnel_) end_tunnel();
     return;
   }
-  // Trailers need a chunked body, which send_gathered() chooses only while request_ended_ is still false.
-  if (request_ == Request::gathered && !trailers.empty()) send_gathered();
+  // Trailers need a chunked body, which send_held_request() chooses only while request_ended_ is still false.
+  if (request_headers_ == RequestHeaders::held_back && !trailers.empty()) send_held_request();
   request_ended_ = true;
-  if (request_ == Request::gathered) {
-    send_gathered();
+  if (request_headers_ == RequestHeaders::held_back) {
+    send_held_request();
   } else if (chunked_request_) {
-    write([&trailers](std::string& out) { http1::write_last_chunk(out, trailers); });
+    write_counted([&trailers](std::string& out) { http1::write_last_chunk(out, trailers); });
   } else {
     return;
   }
@@ -190,37 +190,37 @@ void AppConnection::cancel() {
 // deferred to the next flush(), so that no write error is reported during this call. The connection is not
 // reused.
 bool AppConnection::break_off_body() {
-  breaks_off_ = true;
-  is_given_up_ = true;
+  must_half_close_ = true;
+  is_body_broken_off_ = true;
   wants_flush();
   return true;
 }
 
-void AppConnection::note_head_sent() {
-  if (request_ != Request::written) return;
-  request_ = Request::sent;
-  if (kept_) return;
-  unblock_trial_ = pool_.trial();
+void AppConnection::mark_head_sent() {
+  if (request_headers_ != RequestHeaders::written) return;
+  request_headers_ = RequestHeaders::sent;
+  if (is_reused_) return;
+  unblock_trial_ = pool_.unblock_trial();
   timer_.after(pool_.unblock_timeout());
 }
 
 net::Stream* AppConnection::stream_to_flush() {
   if (!stream_ || phase_ == Phase::closed || exchange() == nullptr) return nullptr;
-  note_head_sent();
+  mark_head_sent();
   return &*stream_;
 }
 
 void AppConnection::flush() {
   if (!stream_ || phase_ == Phase::closed) return;
-  if (phase_ == Phase::asked && request_ == Request::gathered) {
+  if (phase_ == Phase::awaiting_response && request_headers_ == RequestHeaders::held_back) {
     if (exchange()->body_room() > 0) return timer_.after(limits::app_body_time);
-    send_gathered();
+    send_held_request();
   }
-  if (std::exchange(breaks_off_, false)) stream_->end_output();
+  if (std::exchange(must_half_close_, false)) stream_->end_output();
   if (phase_ != Phase::closed) stream_->flush();
   if (phase_ == Phase::tunnel && exchange() == nullptr) return end_tunnel();
   if (phase_ == Phase::closed || exchange() == nullptr) return;
-  note_head_sent();
+  mark_head_sent();
   if (request_ended_) return;
   // The app has the headers and may execute the request. accepted() can end the attempt, hence the check
   // after it.
@@ -239,11 +239,12 @@ void AppConnection::on_bytes() {
   context_.metrics.app_reads.add();
   switch (phase_) {
     case Phase::closed: return;
-    case Phase::idle: return lost({});  // stray bytes must never be mistaken for a later response
+    case Phase::idle:
+      return on_connection_lost({});  // stray bytes must never be mistaken for a later response
     case Phase::lost:
     case Phase::awaiting_close: return stream_->consume(stream_->buffered().size());
-    case Phase::asked: answer_begins(); break;
-    case Phase::heading:
+    case Phase::awaiting_response: on_first_response_byte(); break;
+    case Phase::reading_head:
     case Phase::body:
     case Phase::tunnel: break;
   }
@@ -251,17 +252,17 @@ void AppConnection::on_bytes() {
   if (exchange() != nullptr && phase_ != Phase::closed) stream_->expect_more();
 }
 
-void AppConnection::answer_begins() {
-  phase_ = Phase::heading;
-  if (kept_) return pool_.served_on_kept(std::exchange(since_.asked, std::nullopt));
+void AppConnection::on_first_response_byte() {
+  phase_ = Phase::reading_head;
+  if (is_reused_) return pool_.record_response_on_kept(std::exchange(since_.request_began, std::nullopt));
   timer_.cancel();
-  pool_.served_on_new(std::exchange(since_.claimed, std::nullopt), unblock_trial_);
+  pool_.record_response_on_new(std::exchange(since_.capacity_claimed, std::nullopt), unblock_trial_);
 }
 
 void AppConnection::read_reply() {
   while (exchange() != nullptr && phase_ != Phase::closed && phase_ != Phase::lost) {
-    const bool again = phase_ == Phase::heading ? read_head() : read_body();
-    if (!again) return;
+    const bool keeps_reading = phase_ == Phase::reading_head ? read_head() : read_body();
+    if (!keeps_reading) return;
   }
 }
 
@@ -269,7 +270,7 @@ void AppConnection::read_reply() {
 bool AppConnection::read_head() {
   // Bytes that arrive before the request was sent cannot be its response. If they were accepted, the real
   // response would be paired with the next request.
-  if (request_ != Request::sent)
+  if (request_headers_ != RequestHeaders::sent)
     return fail_invalid_response("the app sent data before it received a request");
   auto step = parser_.next(stream_->buffered(), exchange()->request().to_head());
   if (std::holds_alternative<http1::NeedMore>(step)) return false;
@@ -282,29 +283,31 @@ bool AppConnection::read_head() {
     if (head.status == 101 && !exchange()->head().upgrade.empty())
       return accept_upgrade(head, complete.length);
     if (head.status == 101) return refuse_head("the app switched protocols without being asked");
-    if (++interim_ > limits::interim_replies) return refuse_head("the app sent too many interim responses");
+    if (++interim_responses_ > limits::interim_replies)
+      return refuse_head("the app sent too many interim responses");
     exchange()->interim(head);
     if (phase_ != Phase::closed) stream_->consume(complete.length);
     return exchange() != nullptr;
   }
   // The app sent this 408 to close the idle connection, not in response to this request (RFC 9110 15.5.9). If
   // the request isn't safe to retry, the 408 is passed on and the client decides what to do.
-  if (head.status == 408 && kept_ && !head.keep_alive) {
+  if (head.status == 408 && is_reused_ && !head.keep_alive) {
     if (exchange()->may_run_twice()) return fail_invalid_response("the app closed the connection");
-    pool_.found_closed();
+    pool_.record_closed_by_app();
   }
-  if (!kept_) may_watch_ = !forward::discards_requests(http::find(head.fields, "server").value_or(""));
-  answered_.persistent = head.keep_alive && !is_last_request_;
-  answered_.bounded = head.framing.kind != http::BodyKind::none;
-  if (!exchange()->request().metadata.repeatable) pool_.writes_get_no_body_ = !answered_.bounded;
-  answered_.timeout = announced_timeout(head.fields);
+  if (!is_reused_)
+    can_watch_reads_ = !forward::discards_requests(http::find(head.fields, "server").value_or(""));
+  response_summary_.persistent = head.keep_alive && !is_last_request_;
+  response_summary_.bounded = head.framing.kind != http::BodyKind::none;
+  if (!exchange()->request().metadata.repeatable) pool_.writes_get_no_body_ = !response_summary_.bounded;
+  response_summary_.timeout = announced_timeout(head.fields);
   const bool empty = head.framing.kind == http::BodyKind::none ||
                      (head.framing.kind == http::BodyKind::length && head.framing.length == 0);
   // The head points into the buffer, so pass it on before consuming the bytes.
   if (empty) {
     detach().reply(head, true);
     stream_->consume(complete.length);
-    finished();
+    keep_or_close();
     return false;
   }
   phase_ = Phase::body;
@@ -315,17 +318,17 @@ bool AppConnection::read_head() {
 }
 
 bool AppConnection::refuse_head(std::string why) {
-  HttpExchange& served = detach();
+  HttpExchange& served_exchange = detach();
   close();
-  served.answer({api::Code::app_error, std::move(why)});
+  served_exchange.answer({api::Code::app_error, std::move(why)});
   return false;
 }
 
 // Closes the connection after an invalid response. On a reused connection the bytes may be left over from the
 // previous request, so the exchange may retry. On a new connection, or after a 1xx, the client gets an error.
 bool AppConnection::fail_invalid_response(std::string why) {
-  if (!kept_ || interim_ > 0) return refuse_head(std::move(why));
-  lost_while_kept(why);
+  if (!is_reused_ || interim_responses_ > 0) return refuse_head(std::move(why));
+  on_reused_connection_lost(why);
   return false;
 }
 
@@ -334,7 +337,7 @@ bool AppConnection::accept_upgrade(http::ResponseHead& head, std::size_t length)
   if (!http::equals_ignore_case(head.upgrade, exchange()->head().upgrade))
     return refuse_head("the app switched to a different protocol from the one requested");
   phase_ = Phase::tunnel;
-  reply_over_ = request_ended_ = chunked_request_ = false;
+  app_ended_tunnel_ = request_ended_ = chunked_request_ = false;
   body_ = http1::BodyReader({http::BodyKind::until_close, 0});
   exchange()->reply(head, false);
   if (phase_ != Phase::closed) stream_->consume(length);
@@ -356,16 +359,16 @@ bool AppConnection::read_body() {
   auto step = body_.next(stream_->buffered().substr(0, room));
   const auto* piece = std::get_if<http1::BodyReader::Piece>(&step);
   if (piece == nullptr) {
-    lost("the app's response is malformed");
+    on_connection_lost("the app's response is malformed");
     return false;
   }
   if (!piece->data.empty()) exchange()->reply_body(piece->data);
   if (phase_ == Phase::closed) return false;
   stream_->consume(piece->consumed);
   if (!piece->finished) return piece->consumed > 0;
-  HttpExchange& served = detach();
-  finished();
-  served.reply_end(body_.trailers(http::TrailersOf::app));
+  HttpExchange& served_exchange = detach();
+  keep_or_close();
+  served_exchange.reply_end(body_.trailers(http::TrailersOf::app));
   return false;
 }
 
@@ -384,11 +387,11 @@ void AppConnection::on_piped(net::Pipe& pipe) {
 
 // --- between requests, and closing
 
-void AppConnection::finished() {
-  answered_.whole = request_ended_ && !is_given_up_ && stream_->backlog() == 0 &&
-                    stream_->buffered().empty() && !stream_->half_closed();
-  const Duration idle_time = forward::KeepAlive::idle_time(answered_);
-  if (idle_time > Duration::zero() && pool_.keep(*this)) return become_idle(idle_time);
+void AppConnection::keep_or_close() {
+  response_summary_.whole = request_ended_ && !is_body_broken_off_ && stream_->backlog() == 0 &&
+                            stream_->buffered().empty() && !stream_->half_closed();
+  const Duration idle_time = forward::KeepAlive::idle_time(response_summary_);
+  if (idle_time > Duration::zero() && pool_.keep_for_reuse(*this)) return become_idle(idle_time);
   close_gracefully();
 }
 
@@ -405,7 +408,7 @@ void AppConnection::become_idle(Duration idle_time) {
 // first. Closing first would tie up a local port for a minute (TIME-WAIT), and ringside could run out of
 // ports.
 void AppConnection::close_gracefully() {
-  if (answered_.persistent || !request_ended_ || stream_->half_closed()) return close();
+  if (response_summary_.persistent || !request_ended_ || stream_->half_closed()) return close();
   phase_ = Phase::awaiting_close;
   stream_->consume(stream_->buffered().size());
   stream_->read();
@@ -418,18 +421,19 @@ void AppConnection::on_timer() {
       if (stayed_idle_) return close();
       stayed_idle_ = true;
       return timer_.after(idle_time_ / 2);
-    case Phase::asked:
-      if (request_ == Request::gathered) {
-        send_gathered();
+    case Phase::awaiting_response:
+      if (request_headers_ == RequestHeaders::held_back) {
+        send_held_request();
         return wants_flush();
       }
-      if (kept_) return;  // not a timeout: the idle timer was still running when the connection was reused
-      pool_.claim_capacity(since_.claimed.has_value());
-      since_.claimed = Clock::now();
+      if (is_reused_)
+        return;  // not a timeout: the idle timer was still running when the connection was reused
+      pool_.claim_capacity(since_.capacity_claimed.has_value());
+      since_.capacity_claimed = Clock::now();
       return timer_.after(pool_.unblock_timeout());
     case Phase::lost: return resend_if_unread();
     case Phase::awaiting_close: return close();
-    case Phase::heading:
+    case Phase::reading_head:
     case Phase::body:
     case Phase::tunnel:
     case Phase::closed: return;
@@ -442,47 +446,49 @@ void AppConnection::on_eof() {
     case Phase::awaiting_close: return close();
     case Phase::tunnel:
       if (exchange() == nullptr) return close();
-      reply_over_ = true;
+      app_ended_tunnel_ = true;
       if (request_ended_) {
-        HttpExchange& served = detach();
+        HttpExchange& served_exchange = detach();
         end_tunnel();
-        return served.reply_end({});
+        return served_exchange.reply_end({});
       }
       return exchange()->reply_end({});
     case Phase::body:
       if (!body_.at_eof()) break;
       {
-        HttpExchange& served = detach();
+        HttpExchange& served_exchange = detach();
         close();
-        return served.reply_end({});
+        return served_exchange.reply_end({});
       }
     case Phase::idle:
-    case Phase::asked:
+    case Phase::awaiting_response:
     case Phase::lost:
-    case Phase::heading: break;
+    case Phase::reading_head: break;
   }
-  lost("the app closed the connection");
+  on_connection_lost("the app closed the connection");
 }
 
 void AppConnection::on_broken(boost::system::error_code error) {
-  lost(error.message());
+  on_connection_lost(error.message());
 }
 
-void AppConnection::lost(std::string_view why) {
+void AppConnection::on_connection_lost(std::string_view why) {
   if (phase_ == Phase::closed || phase_ == Phase::lost) return;
-  if (phase_ == Phase::asked && kept_ && !is_given_up_) return lost_while_kept(why);
-  if (phase_ == Phase::idle) pool_.found_closed();
-  HttpExchange* const served = exchange();
+  if (phase_ == Phase::awaiting_response && is_reused_ && !is_body_broken_off_)
+    return on_reused_connection_lost(why);
+  if (phase_ == Phase::idle) pool_.record_closed_by_app();
+  HttpExchange* const served_exchange = exchange();
   release();
   const Phase phase = phase_;
   close();
-  if (served == nullptr) return;
+  if (served_exchange == nullptr) return;
   switch (phase) {
-    case Phase::asked: return served->failed(forward::Outcome::maybe_executed, why);
-    case Phase::heading:
-      return served->answer({api::Code::app_error, "the app's response was cut off: " + std::string(why)});
+    case Phase::awaiting_response: return served_exchange->failed(forward::Outcome::maybe_executed, why);
+    case Phase::reading_head:
+      return served_exchange->answer(
+          {api::Code::app_error, "the app's response was cut off: " + std::string(why)});
     case Phase::body:
-    case Phase::tunnel: return served->reply_broken();
+    case Phase::tunnel: return served_exchange->reply_broken();
     case Phase::idle:
     case Phase::lost:
     case Phase::awaiting_close:
@@ -490,20 +496,21 @@ void AppConnection::lost(std::string_view why) {
   }
 }
 
-void AppConnection::lost_while_kept(std::string_view why) {
+void AppConnection::on_reused_connection_lost(std::string_view why) {
   if (exchange()->may_run_twice()) {
-    HttpExchange& served = detach();
+    HttpExchange& served_exchange = detach();
     close();
-    pool_.found_unusable();
-    return served.kept_connection_lost(why);
+    pool_.record_unusable_connection();
+    return served_exchange.reused_connection_lost(why);
   }
   phase_ = Phase::lost;
   why_lost_ = why;
-  pool_.found_closed();
-  if (!sent()) read_by_app_ = written_before_;  // not sent yet, so the app can't have read the request
-  if (!watch_ || read_by_app_) return resend_if_unread();
+  pool_.record_closed_by_app();
+  if (!sent())
+    bytes_read_by_app_ = bytes_before_request_;  // not sent yet, so the app can't have read the request
+  if (!read_watch_ || bytes_read_by_app_) return resend_if_unread();
   timer_.after(limits::app_close_report_time);
-  breaks_off_ = true;  // an app that has only half-closed will close fully when it gets our FIN
+  must_half_close_ = true;  // an app that has only half-closed will close fully when it gets our FIN
   wants_flush();
 }
 
@@ -511,22 +518,22 @@ void AppConnection::lost_while_kept(std::string_view why) {
 // nothing, because the kernel may have reset it. An app may legitimately close the connection on an
 // incomplete request, so that kind of loss doesn't count against connection reuse.
 void AppConnection::resend_if_unread() {
-  HttpExchange& served = detach();
+  HttpExchange& served_exchange = detach();
   close();
-  if (read_by_app_ > 0U && read_by_app_ <= written_before_) {
-    pool_.found_unusable();
-    return served.refused_by_app(why_lost_);
+  if (bytes_read_by_app_ > 0U && bytes_read_by_app_ <= bytes_before_request_) {
+    pool_.record_unusable_connection();
+    return served_exchange.refused_by_app(why_lost_);
   }
-  if (request_ended_) pool_.lost_request(why_lost_);
-  served.failed(forward::Outcome::maybe_executed, why_lost_);
+  if (request_ended_) pool_.record_lost_request(why_lost_);
+  served_exchange.failed(forward::Outcome::maybe_executed, why_lost_);
 }
 
 void AppConnection::close() {
   if (std::exchange(phase_, Phase::closed) == Phase::closed) return;
   timer_.cancel();
   connector_.reset();
-  watch_.reset();
-  if (since_.claimed) pool_.withdraw_claim();
+  read_watch_.reset();
+  if (since_.capacity_claimed) pool_.withdraw_claim();
   pool_.discard(*this);  // the stream is destroyed with this object, at the end of the loop iteration
 }
 

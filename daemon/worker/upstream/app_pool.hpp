@@ -41,26 +41,27 @@ namespace ringside::worker {
 class AppCapacity {
  public:
   // `connections_max`: how many connections the app accepts at once; 0: unknown.
-  AppCapacity(int connections_max, std::size_t workers) : max_(connections_max), workers_(workers) {}
+  AppCapacity(int connections_max, std::size_t workers)
+      : connections_max_(connections_max), workers_(workers) {}
 
   // Registers the callback by which claim() asks `worker` to close an idle connection. The callback may run
-  // on any worker's thread. Call connect() before the threads start.
-  void connect(std::size_t worker, std::function<void()> close_one_idle) {
+  // on any worker's thread. Call this before the threads start.
+  void register_worker(std::size_t worker, std::function<void()> close_one_idle) {
     workers_[worker].close_one_idle = std::move(close_one_idle);
   }
 
   // Sets the number of connections that this worker has, and how many of them are idle.
-  void count(std::size_t worker, std::size_t open, std::size_t idle) noexcept {
+  void set_connection_counts(std::size_t worker, std::size_t open, std::size_t idle) noexcept {
     workers_[worker].open.store(open, std::memory_order_relaxed);
     workers_[worker].idle.store(idle, std::memory_order_relaxed);
   }
 
   // Call after opening a connection. If the total now exceeds the app's limit, an idle connection is closed.
-  void opened() {
-    if (max_ == 0) return;
+  void on_connection_opened() {
+    if (connections_max_ == 0) return;
     std::size_t open = 0;
     for (const Worker& worker : workers_) open += worker.open.load(std::memory_order_relaxed);
-    if (open > static_cast<std::size_t>(max_) && any_idle()) claim();
+    if (open > static_cast<std::size_t>(connections_max_) && any_idle()) claim();
   }
 
   [[nodiscard]] bool any_idle() const noexcept {
@@ -76,7 +77,9 @@ class AppCapacity {
       if (worker.idle.load(std::memory_order_relaxed) > 0) return worker.close_one_idle();
   }
 
-  [[nodiscard]] bool claimed() const noexcept { return claims_.load(std::memory_order_relaxed) > 0; }
+  [[nodiscard]] bool has_pending_claim() const noexcept {
+    return claims_.load(std::memory_order_relaxed) > 0;
+  }
 
   // Removes one pending claim() and returns true, or returns false if none is pending. A worker calls this
   // before it closes a connection to satisfy a claim, or to withdraw its own claim.
@@ -88,8 +91,8 @@ class AppCapacity {
   }
 
   // Suspends reuse: before `until`, no worker keeps a connection after its response.
-  void pause(Instant until) noexcept { paused_until_.store(until, std::memory_order_relaxed); }
-  [[nodiscard]] bool paused() noexcept {
+  void pause_reuse(Instant until) noexcept { paused_until_.store(until, std::memory_order_relaxed); }
+  [[nodiscard]] bool is_reuse_paused() noexcept {
     const Instant until = paused_until_.load(std::memory_order_relaxed);
     if (until == Instant{}) return false;
     if (Clock::now() < until) return true;
@@ -105,9 +108,9 @@ class AppCapacity {
     std::function<void()> close_one_idle;
   };
 
-  int max_;
+  int connections_max_;
   std::vector<Worker> workers_;
-  std::atomic<int> claims_ = 0;
+  std::atomic<int> claims_ = 0;  // claims that no worker has satisfied yet
   std::atomic<Instant> paused_until_{};
 };
 
@@ -118,9 +121,9 @@ class AppPool {
   AppPool(Context&, std::shared_ptr<AppCapacity>, std::size_t worker);
   ~AppPool();
 
-  // Starts the exchange's current attempt. `end` means that the request has no body. `fresh` forces a new
-  // connection even if an idle one is available.
-  void start(HttpExchange&, bool end, bool fresh);
+  // Starts the exchange's current attempt. `end` means that the request has no body. `needs_new_connection`
+  // forces a new connection even if an idle one is available.
+  void start(HttpExchange&, bool end, bool needs_new_connection);
   void close_idle();
   // The exchange that has waited longest for its response; nullptr if none waits.
   [[nodiscard]] const HttpExchange* oldest_exchange() const;
@@ -135,35 +138,40 @@ class AppPool {
 
   // Decides whether the request may use a kept connection. If the result is Verdict::yes, the last idle
   // connection (if any) is ready for it.
-  [[nodiscard]] Verdict reuse_for(HttpExchange&);
+  [[nodiscard]] Verdict decide_reuse(HttpExchange&);
   // Takes back a connection whose response is complete. Returns false if the connection must be closed.
-  [[nodiscard]] bool keep(AppConnection&);
-  void discard(AppConnection&);
+  [[nodiscard]] bool keep_for_reuse(AppConnection&);
+  void discard(AppConnection&);  // removes a closed connection, and deletes it later
 
   // --- measurements for KeepAlive
   [[nodiscard]] bool should_sample() { return ++sample_counter_ % limits::app_measured == 0; }
   [[nodiscard]] Duration unblock_timeout() const { return keep_alive_.unblock_timeout(); }
   // Numbers the tests of whether closing an idle connection unblocks a new one. Requests that the same stall
   // of the app delays share a number, and so count only once.
-  [[nodiscard]] int trial() const { return keep_alive_.trial(); }
-  void served_on_kept(
-      std::optional<Instant> asked_at);  // a kept connection got a response; nullopt: not timed
+  [[nodiscard]] int unblock_trial() const { return keep_alive_.trial(); }
+  void record_response_on_kept(
+      std::optional<Instant> request_began_at);  // a kept connection got a response; nullopt: not timed
   // Records that a new connection got a response. `claimed_at` is when its request called AppCapacity::claim,
   // or nullopt if it never did.
-  void served_on_new(std::optional<Instant> claimed_at, int trial);
-  void found_unusable();  // a kept connection turned out to be unusable, and its request is being resent
-  void found_closed() { capacity_->write_reuse.doubt(Clock::now()); }  // the app closed a kept connection
-  void lost_request(std::string_view why);  // a request that may have run has failed on a kept connection
-  void claim_capacity(bool again) {
-    if (!again || !capacity_->claimed()) capacity_->claim();
+  void record_response_on_new(std::optional<Instant> claimed_at, int trial);
+  // Records that a kept connection turned out to be unusable, and that its request is being resent.
+  void record_unusable_connection();
+  void record_closed_by_app() {
+    capacity_->write_reuse.doubt(Clock::now());
+  }  // the app closed a kept connection
+  void record_lost_request(
+      std::string_view why);  // a request that may have run has failed on a kept connection
+  // Asks for an idle connection to be closed. A request's repeated claim is skipped while one is pending.
+  void claim_capacity(bool has_claimed_before) {
+    if (!has_claimed_before || !capacity_->has_pending_claim()) capacity_->claim();
   }
   void withdraw_claim() { (void)capacity_->take_claim(); }
 
   void close_one_idle();
   // Suspends connection reuse on all workers for a while.
-  void pause();
+  void pause_reuse();
   // Publishes this worker's connection counts to the other workers.
-  void count() { capacity_->count(worker_, connections_.size(), idle_.size()); }
+  void publish_counts() { capacity_->set_connection_counts(worker_, connections_.size(), idle_.size()); }
 
   Context& context_;
   std::shared_ptr<AppCapacity> capacity_;
@@ -172,7 +180,8 @@ class AppPool {
   net::PeerSockets app_sockets_;
   net::Owned<AppConnection> connections_;
   std::vector<AppConnection*> idle_;
-  std::uint64_t requests_ = 0;  // counts started requests; gives each its AppConnection::number()
+  std::uint64_t requests_started_ =
+      0;  // counts started requests; gives each its AppConnection::request_number()
   unsigned sample_counter_ = 0;
   // Set if the last response to a non-idempotent request had no body (a 204, for example), so that its
   // connection could not be kept. The next such request that opens a connection then asks the app to close
@@ -197,74 +206,81 @@ class AppConnection final : public Upstream,
   ~AppConnection() override;
 
   void connect(const std::vector<Address>&);
-  // Sends exchange.head() once connected. If `last` is set, the app is asked to close the connection after
-  // the response.
-  void start(HttpExchange&, bool end, bool last);
+  // Sends exchange.head() once connected. If `is_last_request` is set, the app is asked to close the
+  // connection after the response.
+  void start(HttpExchange&, bool end, bool is_last_request);
   void close();
   // Asks the kernel to report how many bytes the app had read when it closes this kept connection. Returns
   // false if the kernel can't, or if the app's server is known to read and discard requests, so that the
   // count would prove nothing.
-  [[nodiscard]] bool watch_app();
+  [[nodiscard]] bool watch_app_reads();
   [[nodiscard]] int address_changes() const { return address_changes_; }
-  [[nodiscard]] std::uint64_t number() const { return number_; }  // orders the pool's requests by their start
-  [[nodiscard]] bool awaits_answer() const { return phase_ == Phase::asked && sent(); }
+  [[nodiscard]] std::uint64_t request_number() const {
+    return request_number_;
+  }  // orders the pool's requests by their start
+  [[nodiscard]] bool awaits_answer() const { return phase_ == Phase::awaiting_response && sent(); }
 
+  // --- Upstream: called by the exchange. `end` is the end of the request, and `reply` is the app's response.
   void send_body(std::string_view) override;
   void send_end(const http::Trailers&) override;
   [[nodiscard]] std::size_t body_backlog() const override;
-  [[nodiscard]] bool sent() const override { return request_ == Request::sent; }
-  void more_reply() override;
+  [[nodiscard]] bool sent() const override { return request_headers_ == RequestHeaders::sent; }
+  void more_reply() override;  // the client has room for more of the response
   void cancel() override;
+  // Half-closes the connection, so that the app sees that the body is incomplete. Always returns true.
   [[nodiscard]] bool break_off_body() override;
 
+  // --- events of the socket, and the flush at the end of each loop iteration
   void on_bytes() override;
   [[nodiscard]] std::size_t spliceable_bytes() const override;
-  void on_piped(net::Pipe&) override;
+  void on_piped(net::Pipe&) override;  // response bytes were spliced into the pipe
   void on_eof() override;
-  void on_drained() override;
+  void on_drained() override;  // all buffered output has been written
   void on_broken(boost::system::error_code) override;
   void flush() override;
   net::Stream* stream_to_flush() override;
 
  private:
   enum class Phase : unsigned char {
-    idle,     // no request
-    asked,    // a request is in progress, and no byte of its response has arrived
-    heading,  // the response has begun, but its final headers are incomplete
-    body,     // the response headers have been passed on, and the body is being read
-    tunnel,   // upgraded: carries another protocol until both sides have ended it
-    lost,     // a kept connection closed without a response; waiting to learn if the app read the request
+    idle,               // no request
+    awaiting_response,  // a request is in progress, and no byte of its response has arrived
+    reading_head,       // the response has begun, but its final headers are incomplete
+    body,               // the response headers have been passed on, and the body is being read
+    tunnel,             // upgraded: carries another protocol until both sides have ended it
+    lost,  // a kept connection closed without a response; waiting to learn if the app read the request
     awaiting_close,  // request and response are complete; waits for the app to close the connection
     closed,
   };
-  enum class Request : unsigned char {
-    gathered,  // the headers are held back until the body's length is known
-    written,   // the headers are in the output buffer
-    sent,      // the headers have been passed to the kernel
+  enum class RequestHeaders : unsigned char {
+    held_back,  // the headers are held back until the body's length is known
+    written,    // the headers are in the output buffer
+    sent,       // the headers have been passed to the kernel
   };
 
   void on_connected(Result<net::Socket> socket);
-  void write(const auto& append);
+  void write_counted(const auto& append);
   void write_head();
-  void send_gathered();
+  void send_held_request();
   void append_body(std::string_view);
   [[nodiscard]] std::string& out() { return stream_ ? stream_->out() : waiting_output_; }
-  void note_head_sent();
-  void wants_flush();
+  void mark_head_sent();
+  void wants_flush();  // schedules flush() for the end of this loop iteration
   void read_reply();
+  // These five return true if read_reply() can go on, or false if more bytes are needed or the response has
+  // ended or failed.
   bool read_head();
   bool refuse_head(std::string why);
   bool fail_invalid_response(std::string why);
   bool read_body();
   bool accept_upgrade(http::ResponseHead&, std::size_t length);
-  void answer_begins();
+  void on_first_response_byte();
   void end_tunnel();
-  void finished();
+  void keep_or_close();  // called when the response is complete
   void become_idle(Duration idle_time);
   void close_gracefully();
   // Handles a connection that has broken, or that the app has closed.
-  void lost(std::string_view why);
-  void lost_while_kept(std::string_view why);
+  void on_connection_lost(std::string_view why);
+  void on_reused_connection_lost(std::string_view why);
   void resend_if_unread();
   void on_timer();
 
@@ -280,39 +296,40 @@ class AppConnection final : public Upstream,
   Phase phase_ = Phase::idle;
 
   // --- how much the app has read
-  bool may_watch_ = true;
-  std::unique_ptr<net::PeerSockets::Watch> watch_;
+  bool can_watch_reads_ = true;
+  std::unique_ptr<net::PeerSockets::Watch> read_watch_;
   // Bytes written on this connection in total, and before the current request.
-  std::uint64_t written_ = 0, written_before_ = 0;
-  std::optional<std::uint64_t> read_by_app_;  // set once the app has closed its end
+  std::uint64_t bytes_written_ = 0, bytes_before_request_ = 0;
+  std::optional<std::uint64_t> bytes_read_by_app_;  // set once the app has closed its end
   std::string why_lost_;
 
   // --- state of the current request
-  std::uint64_t number_ = 0;
-  Request request_ = Request::written;
-  std::string gathered_;  // body bytes held back until the request headers are sent
-  bool kept_ = false;     // the connection has served a request before
+  std::uint64_t request_number_ = 0;
+  RequestHeaders request_headers_ = RequestHeaders::written;
+  std::string held_body_;   // body bytes held back until the request headers are sent
+  bool is_reused_ = false;  // the connection has served a request before
   bool is_last_request_ = false;
   bool chunked_request_ = false;
   bool request_ended_ = false;
-  bool breaks_off_ = false;  // the request body is cut short: the next flush() half-closes the connection
+  bool must_half_close_ =
+      false;  // the request body is cut short: the next flush() half-closes the connection
   // break_off_body() was called, so a close by the app doesn't count against reuse.
-  bool is_given_up_ = false;
-  bool reply_over_ = false;  // for a tunnel: the app has ended its side
-  int interim_ = 0;
-  forward::Answered answered_;
+  bool is_body_broken_off_ = false;
+  bool app_ended_tunnel_ = false;  // for a tunnel: the app has ended its side
+  int interim_responses_ = 0;
+  forward::Answered response_summary_;
 
   // Depending on phase_, this is the idle timeout, or the timeout for the end of the request body, for the
-  // app to close the connection, or for the kernel's report (watch_app()). On a new connection it also
+  // app to close the connection, or for the kernel's report (watch_app_reads()). On a new connection it also
   // triggers AppCapacity::claim() if the response is late.
   net::Timer timer_;
   Duration idle_time_{};
-  // The value of AppPool::trial() when the request was sent on a new connection.
+  // The value of AppPool::unblock_trial() when the request was sent on a new connection.
   int unblock_trial_ = 0;
   bool stayed_idle_ = false;  // no request has used the connection since the idle timer last expired
   struct {
-    std::optional<Instant> asked;    // when the request began, if its response time is sampled
-    std::optional<Instant> claimed;  // when AppCapacity::claim was called for this connection
+    std::optional<Instant> request_began;     // when the request began, if its response time is sampled
+    std::optional<Instant> capacity_claimed;  // when AppCapacity::claim was called for this connection
   } since_;
 };
 

@@ -14,7 +14,7 @@ namespace {
 
 // Returns the longest time that gossip needs to declare a member dead: the timeouts of a ping, of an indirect
 // ping, and of a suspicion that no other member confirms.
-Duration death_time(const config::Config& config) {
+Duration time_to_declare_dead(const config::Config& config) {
   const auto& gossip = config.gossip;
   return gossip.ping_timeout + gossip.ping_req_timeout +
          gossip.suspect_timeout * std::max(1, gossip.lifeguard.suspect_factor);
@@ -27,29 +27,29 @@ Breakers::Breakers(Context& context)
       policy_{.failures = context.config.forward.breaker.failures,
               .open = context.config.forward.breaker.open,
               .detour = limits::detour_time,
-              .hold = death_time(context.config),
+              .hold = time_to_declare_dead(context.config),
               .idle = limits::breaker_idle_time} {}
 
-Breakers::Record* Breakers::find(std::string_view address) {
-  const auto found = std::ranges::find(failing_members_, address, &Record::address);
+Breakers::FailingMember* Breakers::find(std::string_view address) {
+  const auto found = std::ranges::find(failing_members_, address, &FailingMember::address);
   return found == failing_members_.end() ? nullptr : &*found;
 }
 
-Breakers::Answer Breakers::ask_breaker(std::string_view address, bool allows_detour) {
-  Record* record = find(address);
+Breakers::Answer Breakers::decide_for_failing_member(std::string_view address, bool allows_detour) {
+  FailingMember* record = find(address);
   if (record == nullptr) return {};
-  const std::string_view other = allows_detour ? pick_relay(*record) : std::string_view();
-  const Verdict verdict = record->breaker.ask(Clock::now(), policy_, !other.empty());
-  if (verdict == Verdict::send && allows_detour && other.empty()) record->avoided.clear();
+  const std::string_view relay = allows_detour ? pick_relay(*record) : std::string_view();
+  const Verdict verdict = record->breaker.ask(Clock::now(), policy_, !relay.empty());
+  if (verdict == Verdict::send && allows_detour && relay.empty()) record->avoided_relays.clear();
   // If the member is suspect, hold the request instead of refusing it. A suspicion soon ends, either with a
   // new owner or with a refutation that makes a detour possible again.
-  return {verdict == Verdict::refuse && is_suspect(address) ? Verdict::hold : verdict, other, true};
+  return {verdict == Verdict::refuse && is_suspect(address) ? Verdict::hold : verdict, relay, true};
 }
 
 void Breakers::avoid_relay(std::string_view address, std::string_view relay) {
-  Record* const record = find(address);
-  if (record != nullptr && std::ranges::count(record->avoided, relay) == 0)
-    record->avoided.emplace_back(relay);
+  FailingMember* const record = find(address);
+  if (record != nullptr && std::ranges::count(record->avoided_relays, relay) == 0)
+    record->avoided_relays.emplace_back(relay);
 }
 
 bool Breakers::is_suspect(std::string_view address) const {
@@ -57,39 +57,39 @@ bool Breakers::is_suspect(std::string_view address) const {
   return member != nullptr && member->status == ringpop::Status::suspect;
 }
 
-bool Breakers::works_outside_ring(const api::MemberView& member) const {
+bool Breakers::has_left_but_runs(const api::MemberView& member) const {
   return context_.view->has_turns && member.status == ringpop::Status::leave && api::is_running_peer(member);
 }
 
 // Picks a member to relay a request to the record's member; empty if there is none. The choice is random, to
 // spread the load. A suspect owner gets no relay, as it may soon leave the ring.
-std::string_view Breakers::pick_relay(const Record& record) {
+std::string_view Breakers::pick_relay(const FailingMember& record) {
   const api::MemberView* owner = api::member_at(*context_.view, record.address);
-  if (owner == nullptr || (owner->status != ringpop::Status::alive && !works_outside_ring(*owner))) return {};
-  std::vector<std::string_view> others;
+  if (owner == nullptr || (owner->status != ringpop::Status::alive && !has_left_but_runs(*owner))) return {};
+  std::vector<std::string_view> candidates;
   for (const api::MemberView& member : context_.view->members) {
-    const bool passes_on =
+    const bool can_relay =
         !member.self && member.status == ringpop::Status::alive && member.kind == PeerKind::ringside;
-    if (passes_on && find(member.address) == nullptr &&
-        std::ranges::count(record.avoided, member.address) == 0)
-      others.push_back(member.address);
+    if (can_relay && find(member.address) == nullptr &&
+        std::ranges::count(record.avoided_relays, member.address) == 0)
+      candidates.push_back(member.address);
   }
-  return others.empty() ? std::string_view() : others[context_.rng.below(others.size())];
+  return candidates.empty() ? std::string_view() : candidates[context_.rng.below(candidates.size())];
 }
 
 int Breakers::retry_after_s(std::string_view address) {
-  const Record* record = find(address);
+  const FailingMember* record = find(address);
   if (record == nullptr) return 1;
   const auto left = std::chrono::ceil<std::chrono::seconds>(record->breaker.probe_at() - Clock::now());
   return std::max(1, static_cast<int>(left.count()));
 }
 
 void Breakers::failed(std::string_view address, std::string_view why) {
-  Record* record = find(address);
+  FailingMember* record = find(address);
   if (record == nullptr) {
     const std::int64_t incarnation = incarnation_of(address);
     if (incarnation == 0) return;
-    record = &failing_members_.emplace_back(Record{std::string(address), incarnation});
+    record = &failing_members_.emplace_back(FailingMember{std::string(address), incarnation});
     if (!review_timer_.pending()) review_timer_.after(policy_.idle);
   }
   if (!record->breaker.fail(Clock::now(), policy_)) return;
@@ -103,7 +103,7 @@ void Breakers::failed(std::string_view address, std::string_view why) {
 }
 
 void Breakers::remove(std::string_view address) {
-  const auto found = std::ranges::find(failing_members_, address, &Record::address);
+  const auto found = std::ranges::find(failing_members_, address, &FailingMember::address);
   if (found == failing_members_.end()) return;
   if (found->breaker.open()) {
     context_.metrics.breakers_open.add(-1);
@@ -118,7 +118,7 @@ void Breakers::remove(std::string_view address) {
 void Breakers::review() {
   Instant next = never;
   for (std::size_t i = failing_members_.size(); i-- > 0;) {
-    Record& record = failing_members_[i];
+    FailingMember& record = failing_members_[i];
     const std::int64_t incarnation = incarnation_of(record.address);
     if (incarnation == 0 || record.breaker.stale_at(policy_) <= Clock::now()) {
       remove(std::string(record.address));  // a copy, because the record is destroyed
@@ -134,7 +134,7 @@ void Breakers::review() {
 // taking over another member's address.
 std::int64_t Breakers::incarnation_of(std::string_view address) const {
   const api::MemberView* member = api::member_at(*context_.view, address);
-  return member != nullptr && !member->self && (reachable(member->status) || works_outside_ring(*member))
+  return member != nullptr && !member->self && (reachable(member->status) || has_left_but_runs(*member))
              ? member->incarnation
              : 0;
 }

@@ -31,7 +31,7 @@ class Breakers {
 
   // Decides whether a request may go to `address`. `allows_detour` allows a detour through a third member.
   [[nodiscard]] Answer ask(std::string_view address, bool allows_detour) {
-    return failing_members_.empty() ? Answer{} : ask_breaker(address, allows_detour);
+    return failing_members_.empty() ? Answer{} : decide_for_failing_member(address, allows_detour);
   }
   // Returns the seconds (at least 1) until the open breaker for `address` lets a probe request through.
   [[nodiscard]] int retry_after_s(std::string_view address);
@@ -39,6 +39,7 @@ class Breakers {
   void answered(std::string_view address) {
     if (!failing_members_.empty()) remove(address);
   }
+  // Records a failed connection to the member, which may open its breaker.
   void failed(std::string_view address, std::string_view why);
   // Call if `relay` cannot reach `address` either. That relay is not used for detours to `address` again
   // until a probe finds that no other relay is left.
@@ -47,25 +48,25 @@ class Breakers {
   void review();
 
  private:
-  struct Record {
+  struct FailingMember {
     std::string address;
     std::int64_t incarnation;  // the member's incarnation at the last review()
     forward::Breaker breaker{};
-    std::vector<std::string> avoided{};  // relays that were passed to avoid_relay()
+    std::vector<std::string> avoided_relays{};  // relays that were passed to avoid_relay()
   };
-  [[nodiscard]] Answer ask_breaker(std::string_view address, bool allows_detour);
+  [[nodiscard]] Answer decide_for_failing_member(std::string_view address, bool allows_detour);
   [[nodiscard]] bool is_suspect(std::string_view address) const;
   // Whether a member that has left the ring still needs to be reachable, because it may be finishing requests
   // or holding sockets that receive output.
-  [[nodiscard]] bool works_outside_ring(const api::MemberView&) const;
-  [[nodiscard]] std::string_view pick_relay(const Record&);  // a relay's address; empty: none
-  [[nodiscard]] Record* find(std::string_view address);
+  [[nodiscard]] bool has_left_but_runs(const api::MemberView&) const;
+  [[nodiscard]] std::string_view pick_relay(const FailingMember&);  // a relay's address; empty: none
+  [[nodiscard]] FailingMember* find(std::string_view address);
   void remove(std::string_view address);
   [[nodiscard]] std::int64_t incarnation_of(std::string_view address) const;  // 0 if not reachable
 
   Context& context_;
   forward::BreakerPolicy policy_;
-  std::vector<Record> failing_members_;
+  std::vector<FailingMember> failing_members_;
   net::Timer review_timer_{context_.timers, [this] { review(); }};  // runs while there are records
 };
 

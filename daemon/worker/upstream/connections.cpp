@@ -16,7 +16,7 @@ Connections::Connections(Context& context, std::shared_ptr<AppCapacity> capacity
       peers(context),
       app(context, std::move(capacity), worker),
       context_(context),
-      app_links_(context, [this] { count_app_links(); }),
+      app_links_(context, [this] { update_app_links_metric(); }),
       ringpop_(context) {}
 
 void Connections::on_view() {
@@ -31,7 +31,7 @@ void Connections::leave_app() {
   app_links_.leave();
 }
 
-void Connections::count_app_links() {
+void Connections::update_app_links_metric() {
   context_.metrics.app_connections.set(std::ssize(app_links_));
 }
 
@@ -43,14 +43,14 @@ void Connections::to_app(HttpExchange& exchange, bool is_resent) {
   exchange.compose(UpstreamHead::Towards::app);
   if (context_.view->app_settings.protocol != config::AppProtocol::h2c)
     app.start(exchange, exchange.request_body().empty(), exchange.forwarding().was_sent_before());
-  else if (!app_links_.takes(exchange.head()))
+  else if (!app_links_.accepts_head_size(exchange.head()))
     return exchange.answer(
         {.code = Code::bad_request,
          .detail = "the request headers are larger than the app's server accepts",
          .status = 431,
          .remedy = "Send fewer or shorter headers, or raise the limit of the app's server."});
   else if (app_links_.start(exchange, context_.view->app_addresses))
-    count_app_links();
+    update_app_links_metric();
   else
     return exchange.answer({Code::overloaded, "the app cannot accept more streams"});
   exchange.send_buffered_body();
@@ -76,8 +76,8 @@ void Connections::to_member(HttpExchange& exchange, std::string_view owner_addre
   // fail it.
   const forward::Routing& routing = exchange.forwarding().routing();
   const bool prefers_sender = request.metadata.came_as_detour && !routing.executed_maybe();
-  const bool has_had_attempt = prefers_sender && decision.has_failed && routing.attempts() > 1;
-  if ((decision.verdict != Breakers::Verdict::send || has_had_attempt) && !attempt.is_detour) {
+  const bool relay_has_tried = prefers_sender && decision.has_failed && routing.attempts() > 1;
+  if ((decision.verdict != Breakers::Verdict::send || relay_has_tried) && !attempt.is_detour) {
     const std::string why = receiver_of(request, routing) + " has failed " +
                             std::to_string(config.breaker.failures) + " times in a row (forward.breaker)";
     // The entry node or the key's owner may be able to reach a member that this node can't
@@ -85,28 +85,28 @@ void Connections::to_member(HttpExchange& exchange, std::string_view owner_addre
     const bool to_holder = routing.to_holder();
     const bool is_in_handover = request.has_turns(context_) && (to_holder || routing.rerouted()) &&
                                 !routing.executed_maybe() && exchange.can_resend_body();
-    const bool may_return = is_in_handover || (to_holder && request.metadata.direct != Direct::no);
-    const bool has_other_way =
-        (request.from_member && may_return) || (to_holder && !request.metadata.holder.empty());
-    if ((decision.verdict == Breakers::Verdict::hold && !prefers_sender) || is_offer || has_other_way)
+    const bool may_return_to_sender = is_in_handover || (to_holder && request.metadata.direct != Direct::no);
+    const bool has_other_route =
+        (request.from_member && may_return_to_sender) || (to_holder && !request.metadata.holder.empty());
+    if ((decision.verdict == Breakers::Verdict::hold && !prefers_sender) || is_offer || has_other_route)
       return exchange.failed(Outcome::not_sent, why);
     return exchange.answer(
         {.code = Code::circuit_open, .detail = why, .retry_after_s = breakers.retry_after_s(owner_address)});
   }
   const Fault* const fault = context_.fault_towards(attempt.address);
-  if (fault == nullptr) return send(exchange);
-  exchange.forwarding().fault_injected(noticed_at(*fault, Clock::now()), fault->drop);
+  if (fault == nullptr) return start_on_link(exchange);
+  exchange.forwarding().fault_injected(fault_ends_at(*fault, Clock::now()), fault->drop);
   exchange.set_timer();
 }
 
 void Connections::after_delay(HttpExchange& exchange, bool lost) {
-  if (!lost) return send(exchange);
+  if (!lost) return start_on_link(exchange);
   constexpr auto why = "dropped by an injected fault (/v1/faults)";
   breakers.failed(exchange.attempt().address, why);
   exchange.failed(Outcome::not_executed, why);
 }
 
-void Connections::send(HttpExchange& exchange) {
+void Connections::start_on_link(HttpExchange& exchange) {
   const IncomingRequest& request = exchange.request();
   const forward::Routing& routing = exchange.forwarding().routing();
   const std::string& address = exchange.attempt().address;
@@ -114,14 +114,14 @@ void Connections::send(HttpExchange& exchange) {
   if (kind == PeerKind::ringpop_go)
     return exchange.answer({Code::peer_has_no_http, receiver_of(request, routing) + " runs ringpop-go"});
 
-  const bool to_node = kind == PeerKind::ringpop_node, end = exchange.request_body().empty();
-  exchange.compose(to_node ? UpstreamHead::Towards::ringpop_node : UpstreamHead::Towards::ringside);
-  bool full = false;
-  if (to_node)
+  const bool to_ringpop_node = kind == PeerKind::ringpop_node, end = exchange.request_body().empty();
+  exchange.compose(to_ringpop_node ? UpstreamHead::Towards::ringpop_node : UpstreamHead::Towards::ringside);
+  bool is_at_limit = false;
+  if (to_ringpop_node)
     ringpop_.start(exchange, address, end);
   else
-    peers.start(exchange, address, end, full);
-  if (full)
+    peers.start(exchange, address, end, is_at_limit);
+  if (is_at_limit)
     return exchange.limit_reached(Code::overloaded, context_.metrics.full_owner,
                                   std::to_string(context_.config.forward.in_flight_per_owner) +
                                       " requests to " + receiver_of(request, routing) +

@@ -41,31 +41,33 @@ class Http2Link;
 class LinkStream final : public Upstream {
  public:
   explicit LinkStream(Http2Link& link) : link_(link) {}
+  // Binds this object to a new stream. `end` means that the request has no body.
   void begin(http2::StreamId id, HttpExchange& exchange, bool end);
+  // --- Upstream: called by the exchange
   void send_body(std::string_view) override;
   void send_end(const http::Trailers&) override;
   [[nodiscard]] std::size_t body_backlog() const override;
-  [[nodiscard]] bool sent() const override;
-  void more_reply() override;
+  [[nodiscard]] bool sent() const override;  // some of the request may have left this process
+  void more_reply() override;                // the client has room for more of the response
   void cancel() override;
-  void client_ended() override;
-  void client_reads() override;
+  void client_ended() override;  // tells a peer that the client has half-closed
+  void client_reads() override;  // tells a peer that a slow client is still reading
   // Records that the request is queued behind others for its key.
-  void is_queued() override;
+  void mark_queued() override;
 
  private:
   friend class Http2Link;
   Http2Link& link_;
   http2::StreamId id_ = 0;
-  bool request_ended_ = false;  // END_STREAM has been submitted
-  bool replying_ = false;       // the response headers have been passed on
-  bool upgraded_ = false;       // the stream is a tunnel, open until both sides have ended it
-  bool reply_over_ = false;     // the peer or app has ended its half of the tunnel; the client has not
-  bool unanswered_ = true;      // no final response yet; counted in Http2Link::unanswered_
+  bool request_ended_ = false;        // END_STREAM has been submitted
+  bool response_began_ = false;       // the response headers have been passed on
+  bool upgraded_ = false;             // the stream is a tunnel, open until both sides have ended it
+  bool remote_ended_tunnel_ = false;  // the peer or app has ended its half of the tunnel; the client has not
+  bool unanswered_ = true;            // no final response yet; counted in Http2Link::unanswered_
   // True for a long poll, or a request that is queued behind others for its key. Counted in
   // Http2Link::waiting_long_.
   bool waiting_long_ = false;
-  int interim_ = 0;
+  int interim_responses_ = 0;
   StreamWindow window_{StreamWindow::Grows::no};
 };
 
@@ -75,52 +77,58 @@ class Http2Link final : public net::StreamEvents,
                         public net::Flushable,
                         public net::Deletable {
  public:
-  enum class To : unsigned char { peer, app };
+  enum class RemoteKind : unsigned char { peer, app };
   using OnClosed = std::function<void(Http2Link&)>;
   // `target`: the peer's address in the ring; empty for the app.
-  Http2Link(Context&, To, std::string target, const std::vector<Address>&, OnClosed);
+  Http2Link(Context&, RemoteKind, std::string target, const std::vector<Address>&, OnClosed);
   ~Http2Link() override;
 
   bool start(HttpExchange&, bool end);  // returns false if the connection accepts no more streams
   [[nodiscard]] bool takes_streams() const {
-    return !closed_ && !going_away_ && !watch_.silent() && session_.takes_requests();
+    return !closed_ && !received_goaway_ && !peer_watch_.silent() && session_.takes_requests();
   }
   // Whether request bodies that the other end hasn't read have used up the connection-level flow-control
   // window.
   [[nodiscard]] bool is_window_exhausted() const {
-    return session_.connection_send_window() < http2::frame_bytes_min && !unused();
+    return session_.connection_send_window() < http2::frame_bytes_min && !is_unused();
   }
   [[nodiscard]] std::size_t head_bytes_max() const { return session_.peer_head_bytes_max(); }
   // Whether the link is ready to carry requests. While false, no request has been sent on it.
-  [[nodiscard]] bool open() const {
-    return greeted_ || (to_ == To::app && stream_ && !stream_->handshaking());
+  [[nodiscard]] bool is_open() const {
+    return has_received_input_ || (remote_kind_ == RemoteKind::app && stream_ && !stream_->handshaking());
   }
-  [[nodiscard]] bool plain() const { return stream_ && stream_->tls() == nullptr; }  // connected, without TLS
+  [[nodiscard]] bool is_plaintext() const {
+    return stream_ && stream_->tls() == nullptr;
+  }  // connected, without TLS
   void retire();  // accepts no new streams, and closes when the open ones have ended
-  [[nodiscard]] bool unused() const { return streams_.empty() && waiting_.empty(); }
+  [[nodiscard]] bool is_unused() const { return streams_.empty() && waiting_upgrades_.empty(); }
   // The number of streams that are waiting for response headers, excluding long polls and requests queued
   // behind others for their key.
-  [[nodiscard]] int unanswered() const { return unanswered_ - waiting_long_; }
+  [[nodiscard]] int unanswered_streams() const { return unanswered_ - waiting_long_; }
   // Whether the other end may be gone, because it has sent nothing since the oldest pending request began. In
   // that case, and if the link is open, this also sends a PING to find out whether the other end is merely
   // busy.
   [[nodiscard]] bool probe_if_silent();
   [[nodiscard]] const std::string& target() const { return target_; }
   // Whether this node's address has changed, or the peer's address now belongs to another member.
-  [[nodiscard]] bool is_stale() const { return context_.is_stale(origin_, target_, member_); }
+  [[nodiscard]] bool is_stale() const {
+    return context_.is_stale(self_address_at_open_, target_, member_name_);
+  }
   void set_liveness(Liveness);
   // Closes the link, with a TCP reset if the member is dead or silent. After a normal close the kernel keeps
   // retransmitting, so an old request could arrive after an outage and overwrite a newer request's change.
   void close(Liveness = Liveness::alive);
 
+  // --- events of the socket, and the flush at the end of each loop iteration
   void on_bytes() override;
   void on_eof() override;
-  void on_drained() override;
+  void on_drained() override;  // all buffered output has been written
   void on_broken(boost::system::error_code) override;
   [[nodiscard]] std::size_t spliceable_bytes() const override;
-  void on_piped(net::Pipe&) override;
+  void on_piped(net::Pipe&) override;  // response bytes were spliced into the pipe
   void flush() override;
 
+  // --- events of the HTTP/2 session
   void on_request(http2::StreamId, const http::RequestHead&, bool end) override;
   void on_response(http2::StreamId, const http::ResponseHead&, bool end) override;
   void on_data(http2::StreamId, std::string_view data) override;
@@ -134,23 +142,27 @@ class Http2Link final : public net::StreamEvents,
   friend class LinkStream;
   void on_connected(Result<net::Socket> socket);
   void on_greeting_timeout();
-  void begin_watch();
+  void begin_peer_watch();
+  // The next four serve PeerWatch.
   [[nodiscard]] bool awaits_answer() const override { return unanswered_ > 0; }
-  [[nodiscard]] bool in_use() const override { return !unused(); }
+  [[nodiscard]] bool in_use() const override { return !is_unused(); }
   void send_ping() override;
-  void give_up() override;
+  void give_up() override;  // fails the link, because the peer is gone
   [[nodiscard]] security::TlsSessionPtr new_tls() const;
   void fail_link(std::string_view why);
   void fail_to_open(boost::system::error_code);
-  void write();
+  void write_output();
   // Reports the requests whose headers have been written as accepted by the app.
-  void accept_sent();
-  void start_waiting();
+  void report_sent_as_accepted();
+  void start_waiting_upgrades();
   std::vector<std::unique_ptr<LinkStream>> take_all_streams();
-  [[nodiscard]] std::string name() const { return to_ == To::peer ? "the peer" : "the app"; }
+  [[nodiscard]] std::string remote_description() const {
+    return remote_kind_ == RemoteKind::peer ? "the peer" : "the app";
+  }
+  // Schedules flush() for the end of this loop iteration.
   void wants_flush() { context_.batch.flush_link(*this); }
   [[nodiscard]] LinkStream* find(http2::StreamId id) const;
-  void count_answer(LinkStream& stream) {
+  void stop_counting_as_unanswered(LinkStream& stream) {
     if (std::exchange(stream.unanswered_, false)) --unanswered_;
     if (std::exchange(stream.waiting_long_, false)) --waiting_long_;
   }
@@ -158,30 +170,32 @@ class Http2Link final : public net::StreamEvents,
   void handle_interim(LinkStream&);
 
   Context& context_;
-  To to_;
+  RemoteKind remote_kind_;
   std::string target_;
-  std::string member_;  // the name of the member that is expected at `target_`; empty: any
-  std::string_view origin_ = context_.self_address;
+  std::string member_name_;  // the name of the member that is expected at `target_`; empty: any
+  std::string_view self_address_at_open_ = context_.self_address;
   OnClosed on_closed_;
   http2::Session session_;
   net::Connector connector_;
   std::optional<net::Stream> stream_;
-  std::string greeting_;       // the preface and SETTINGS, which are sent to a peer before any request
-  bool greeted_ = false;       // the other end has sent something
-  net::Timer greeting_timer_;  // limits the wait for the other end's first bytes
-  PeerWatch watch_;            // checks that a peer is alive, once greeted_ is set
+  std::string greeting_;             // the preface and SETTINGS, which are sent to a peer before any request
+  bool has_received_input_ = false;  // the other end has sent something
+  net::Timer greeting_timer_;        // limits the wait for the other end's first bytes
+  PeerWatch peer_watch_;             // checks that a peer is alive, once has_received_input_ is set
   boost::unordered_flat_map<http2::StreamId, std::unique_ptr<LinkStream>> streams_;
-  std::vector<std::unique_ptr<LinkStream>> waiting_;      // upgrade requests that await the peer's SETTINGS
+  std::vector<std::unique_ptr<LinkStream>>
+      waiting_upgrades_;                                  // upgrade requests that await the peer's SETTINGS
   std::vector<std::unique_ptr<LinkStream>> stream_pool_;  // ended streams, kept for reuse
   http::ResponseHead reply_;                              // the response that is being passed on
-  std::vector<http2::StreamId> unsent_;  // streams to the app whose headers are not yet written
+  std::vector<http2::StreamId> unsent_streams_;  // streams to the app whose headers are not yet written
   // Tunnels whose client has left. They are reset when the client's last bytes have been written.
-  std::vector<http2::StreamId> leaving_;
+  std::vector<http2::StreamId> abandoned_tunnels_;
+  // The numbers of streams that have the LinkStream flags of the same names.
   int unanswered_ = 0, waiting_long_ = 0;
-  int unheard_ = 0;          // streams begun since the other end last sent something
-  bool going_away_ = false;  // the other side accepts no new streams
-  bool retired_ = false;     // retire() was called: this side starts no new streams
-  bool foreign_ = false;     // the other end is not `member_`, or belongs to another cluster
+  int streams_since_input_ = 0;   // streams begun since the other end last sent something
+  bool received_goaway_ = false;  // the other side accepts no new streams
+  bool retired_ = false;          // retire() was called: this side starts no new streams
+  bool is_wrong_member_ = false;  // the other end is not `member_name_`, or belongs to another cluster
   bool closed_ = false;
 };
 
@@ -203,12 +217,12 @@ class PeerLinks {
   void retire_plain();  // retires the links without TLS; new requests open new links
 
  private:
-  Http2Link& open(const std::string& address);
+  Http2Link& open_link(const std::string& address);
   void discard(Http2Link&);
 
   Context& context_;
   std::unordered_map<std::string, Http2Link*, TextHash, std::equal_to<>>
-      open_;  // the link that takes new streams, by the peer's address
+      current_links_;  // the link that takes new streams, by the peer's address
   net::Owned<Http2Link> links_;
 };
 
@@ -225,7 +239,7 @@ class AppLinks {
   [[nodiscard]] bool start(HttpExchange&, const std::vector<Address>& server);
   // Whether the request's headers are within the size limit that the server has announced. Some servers react
   // to larger headers by closing the connection, which would also fail the requests of all other clients.
-  [[nodiscard]] bool takes(const http::RequestHead&) const;
+  [[nodiscard]] bool accepts_head_size(const http::RequestHead&) const;
   [[nodiscard]] std::size_t size() const { return links_.size(); }
   // Call when the app's address has changed. Each connection closes once its current requests have finished.
   void leave();

@@ -24,6 +24,7 @@ enum class Liveness : std::uint8_t {
   dead,          // declared dead, or not a member; or the link is stale (Context::is_stale)
 };
 
+// `member` is the member's entry in the current snapshot of the cluster, or null if it has none.
 [[nodiscard]] inline Liveness liveness_of(const api::MemberView* member) {
   using ringpop::Status;
   if (member == nullptr || member->status == Status::faulty || member->status == Status::tombstone)
@@ -31,6 +32,7 @@ enum class Liveness : std::uint8_t {
   return member->silent ? Liveness::unresponsive : Liveness::alive;
 }
 
+// The error text for the requests that Link::give_up() fails.
 [[nodiscard]] inline const char* why_given_up(bool is_stale) {
   return is_stale ? "an address of the connection has changed"
                   : "it is not responding, and the cluster has declared it faulty";
@@ -38,12 +40,13 @@ enum class Liveness : std::uint8_t {
 
 class PeerWatch {
  public:
+  // The connection that is being watched.
   class Link {
    public:
-    [[nodiscard]] virtual bool awaits_answer() const = 0;
-    [[nodiscard]] virtual bool in_use() const = 0;  // a request awaits or is receiving its response
-    virtual void send_ping() = 0;                   // sends a ping
-    virtual void give_up() = 0;                     // closes the link and fails all its requests
+    [[nodiscard]] virtual bool awaits_answer() const = 0;  // a request is waiting for its response to begin
+    [[nodiscard]] virtual bool in_use() const = 0;         // a request awaits or is receiving its response
+    virtual void send_ping() = 0;                          // any input counts as the answer
+    virtual void give_up() = 0;                            // closes the link and fails all its requests
 
    protected:
     ~Link() = default;
@@ -60,7 +63,7 @@ class PeerWatch {
   void begin() {
     if (!timer_.pending()) timer_.after(limits::pulse_time);
   }
-  void end() { timer_.cancel(); }
+  void end() { timer_.cancel(); }  // stops the checks
 
   void set_liveness(Liveness liveness) {
     liveness_ = liveness;

@@ -25,20 +25,21 @@ namespace ringside::worker {
 class StreamWindow {
  public:
   enum class Grows : bool { no, yes };
-  explicit StreamWindow(Grows grows) : grows_(grows) {}
+  explicit StreamWindow(Grows grows) : may_grow_(grows) {}
 
+  // Records body bytes that have arrived.
   void received(std::size_t bytes) {
     credit_ -= static_cast<std::int64_t>(bytes);
     received_bytes_ += bytes;
   }
   // Returns how many more bytes the sender may send now, which the caller must grant with Session::consume().
-  // `behind` is the number of received bytes that the reader has not consumed yet.
-  [[nodiscard]] std::size_t give_back(std::size_t behind) {
-    if (grows_ == Grows::yes && behind == 0 && received_bytes_ >= limits::stream_window_grows_after) {
-      grows_ = Grows::no;
+  // `unconsumed` is the number of received bytes that the reader has not consumed yet.
+  [[nodiscard]] std::size_t give_back(std::size_t unconsumed) {
+    if (may_grow_ == Grows::yes && unconsumed == 0 && received_bytes_ >= limits::stream_window_grows_after) {
+      may_grow_ = Grows::no;
       window_ = limits::stream_window_most_bytes;
     }
-    const std::int64_t more = window_ - static_cast<std::int64_t>(behind) - credit_;
+    const std::int64_t more = window_ - static_cast<std::int64_t>(unconsumed) - credit_;
     if (more <= 0) return 0;
     credit_ += more;
     return static_cast<std::size_t>(more);
@@ -47,7 +48,7 @@ class StreamWindow {
   void granted(std::size_t bytes) { credit_ += static_cast<std::int64_t>(bytes); }
 
  private:
-  Grows grows_;
+  Grows may_grow_;
   std::int64_t window_ = limits::stream_window_bytes;
   std::int64_t credit_ = limits::stream_window_bytes;  // bytes that the sender may still send
   std::uint64_t received_bytes_ = 0;
@@ -58,19 +59,19 @@ class StreamWindow {
 inline void send_body(http2::Session& session, net::Stream& connection, http2::StreamId id,
                       std::string_view data) {
   while (data.size() >= limits::long_piece_bytes && connection.backlog() == 0) {
-    const std::size_t now = session.open_frame(id, data.size(), connection.out());
-    if (now == 0) break;
-    connection.send_through(data.substr(0, now));
-    data.remove_prefix(now);
+    const std::size_t frame_bytes = session.open_frame(id, data.size(), connection.out());
+    if (frame_bytes == 0) break;
+    connection.send_through(data.substr(0, frame_bytes));
+    data.remove_prefix(frame_bytes);
   }
   if (!data.empty()) session.send_data(id, data, false);
 }
 
 inline void send_body(http2::Session& session, net::Stream& connection, http2::StreamId id, net::Pipe& pipe) {
   while (pipe.size() > 0 && connection.backlog() == 0) {
-    const std::size_t now = session.open_frame(id, pipe.size(), connection.out());
-    if (now == 0) break;
-    connection.send_through(pipe, now);
+    const std::size_t frame_bytes = session.open_frame(id, pipe.size(), connection.out());
+    if (frame_bytes == 0) break;
+    connection.send_through(pipe, frame_bytes);
   }
   std::string rest;
   pipe.read(pipe.size(), rest);

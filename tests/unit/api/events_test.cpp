@@ -212,15 +212,15 @@ TEST_CASE("two views are equal until a field changes that the API shows") {
   const auto view = test::sample_view();
   auto other = view;
   other.app.answers = 7;  // used only by the workers
-  CHECK(api::looks_the_same(view, other));
+  CHECK(api::views_look_the_same(view, other));
   other.members[1].kind = PeerKind::ringpop_go;
-  CHECK_FALSE(api::looks_the_same(view, other));
+  CHECK_FALSE(api::views_look_the_same(view, other));
   other = view;
   other.warnings.push_back({"code", "detail"});
-  CHECK_FALSE(api::looks_the_same(view, other));
+  CHECK_FALSE(api::views_look_the_same(view, other));
   other = view;
   other.drain.state = api::DrainState::drained;  // GET /v1/drain?index= waits for it
-  CHECK_FALSE(api::looks_the_same(view, other));
+  CHECK_FALSE(api::views_look_the_same(view, other));
 }
 
 TEST_CASE("the data of every event fits its schema in the document, and so does the state") {

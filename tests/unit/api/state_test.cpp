@@ -165,9 +165,9 @@ TEST_CASE("a new measurement does not count as a change of the view, but a new v
   auto after = before;
   after.measured["127.0.0.1:7603"].rtt = std::chrono::milliseconds(7);
   after.local_health = 2;
-  CHECK(api::looks_the_same(before, after));
+  CHECK(api::views_look_the_same(before, after));
   after.members[1].version = "1.0.0";
-  CHECK_FALSE(api::looks_the_same(before, after));
+  CHECK_FALSE(api::views_look_the_same(before, after));
 }
 
 TEST_CASE("self shows local health, the configuration digest and the features") {

@@ -66,7 +66,7 @@ TEST_CASE("keys that were changed are read again after a restart, until the key 
   REQUIRE(edited.has_value());
   CHECK(edited->keyring->ids().size() == 1);
   CHECK(std::filesystem::exists(folder.path("keyring")));  // whether this comes into force is not known yet
-  forget_outdated(*edited);
+  delete_outdated_keyring(*edited);
   CHECK_FALSE(std::filesystem::exists(folder.path("keyring")));
 }
 

@@ -34,7 +34,7 @@ TEST_CASE("a change has the old value, the new value and the new one's source") 
   CHECK(all[1].from == "info");
   CHECK(all[1].to == "debug");
   CHECK(all[1].origin == "r.yaml:2");
-  const auto mix = with_live(before, after);
+  const auto mix = with_reloadable_options(before, after);
   REQUIRE(mix.has_value());
   CHECK(mix->config.observability.log.level == LogLevel::debug);
   CHECK(mix->config.node.name.empty());
@@ -42,7 +42,7 @@ TEST_CASE("a change has the old value, the new value and the new one's source") 
 
 TEST_CASE("API tokens can be removed only together with the listener that other hosts reach") {
   const auto open = must_load("listen: {api: [0.0.0.0:7600]}\nsecurity: {api_token_file: /t}\n");
-  const auto mix = with_live(open, must_load("listen: {api: [127.0.0.1:7600]}\n"));
+  const auto mix = with_reloadable_options(open, must_load("listen: {api: [127.0.0.1:7600]}\n"));
   REQUIRE_FALSE(mix.has_value());
   CHECK_THAT(render_problems(mix.error()), Catch::Contains("keeps its old value until a restart"));
 }

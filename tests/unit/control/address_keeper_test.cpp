@@ -48,10 +48,10 @@ TEST_CASE("a member that is not in the seed list advertises the local address of
 
 TEST_CASE("an unreachable address is replaced by one that has connections with other members") {
   Machine machine("10.1.0.5");
-  machine.keeper.on_judged(false);
+  machine.keeper.on_reachability_checked(false);
   CHECK(machine.moves.empty());  // no other address is available
   machine.connected = {"10.2.0.5"};
-  machine.keeper.on_judged(false);
+  machine.keeper.on_reachability_checked(false);
   CHECK(machine.moves == Moves{"10.2.0.5:7601"});
 }
 
@@ -60,7 +60,7 @@ TEST_CASE("a configured address is never replaced") {
   machine.connected = {"10.2.0.5"};
   machine.keeper.on_seeds({"10.2.0.5:7601"});
   machine.keeper.on_connected("10.2.0.5");
-  machine.keeper.on_judged(false);
+  machine.keeper.on_reachability_checked(false);
   CHECK(machine.moves.empty());
 }
 

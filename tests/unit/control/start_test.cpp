@@ -46,8 +46,8 @@ TEST_CASE("the advertised address is the configured one, else the listening one,
 TEST_CASE("the phase follows from the seeds, the members and leaving, and each reason names the remedy") {
   const PhaseInput ready{
       .round_done = true, .seeds_looked_up = true, .seeds = 2, .known = 2, .min_members = 2};
-  CHECK(judge_phase(ready).phase == Phase::ready);
-  CHECK(judge_phase(ready).reason.empty());
+  CHECK(decide_phase(ready).phase == Phase::ready);
+  CHECK(decide_phase(ready).reason.empty());
   struct Row {
     PhaseInput input;
     Phase phase;
@@ -79,8 +79,8 @@ TEST_CASE("the phase follows from the seeds, the members and leaving, and each r
         Row{refused, Phase::joining, "cluster key"},
         Row{unlisted, Phase::joining, "publishNotReadyAddresses"}, Row{taken, Phase::joining, "ringside[7]"},
         Row{kept, Phase::ready, ""}}) {
-    CHECK(judge_phase(input).phase == phase);
-    CHECK_THAT(judge_phase(input).reason, Catch::Contains(says));
+    CHECK(decide_phase(input).phase == phase);
+    CHECK_THAT(decide_phase(input).reason, Catch::Contains(says));
   }
 }
 

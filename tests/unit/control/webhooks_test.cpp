@@ -78,11 +78,11 @@ struct World {
 
 TEST_CASE("a webhook is retried after no response, 408, 429 or 5xx, but not after another 4xx") {
   for (const int status : {200, 202, 204, 299})
-    CHECK(control::judge_webhook_answer(status) == WebhookVerdict::delivered);
+    CHECK(control::classify_webhook_status(status) == WebhookVerdict::delivered);
   for (const int status : {0, 408, 429, 500, 503, 599})
-    CHECK(control::judge_webhook_answer(status) == WebhookVerdict::again);
+    CHECK(control::classify_webhook_status(status) == WebhookVerdict::again);
   for (const int status : {301, 400, 401, 404, 410, 418})
-    CHECK(control::judge_webhook_answer(status) == WebhookVerdict::refused);
+    CHECK(control::classify_webhook_status(status) == WebhookVerdict::refused);
 }
 
 TEST_CASE("events are posted in order and signed, and each is retried until it is delivered or refused") {

@@ -1,4 +1,5 @@
-// Actors that are active in an app: when they are deactivated, their timers, and when their memory is outdated.
+// Actors that are active in an app: when they are deactivated, their timers, and when their memory is
+// outdated.
 #include "daemon/dapr/actors.hpp"
 
 #include <catch2/catch.hpp>
@@ -50,14 +51,14 @@ struct Host {
     scan([this](keys::Key& key) { actors.forget(key); });
   }
   void call(std::uint64_t stamp = 0, std::string_view key = a) {
-    REQUIRE(actors.enter(key, 0, stamp, type, now.steady) == Verdict::goes);
+    REQUIRE(actors.enter(key, 0, stamp, type, now.steady) == Verdict::admitted);
     actors.leave(key, 0, 200, now.steady);
   }
   // Carries out a due timer or deactivation.
   Verdict carry_out(const Actors::Due& due, std::uint64_t stamp = 0, std::optional<int> status = 200) {
     const Verdict verdict = actors.enter(due.key, due.number, stamp, type, now.steady);
-    if (verdict == Verdict::goes) actors.leave(due.key, due.number, status, now.steady);
-    actors.ended(due, Actors::End::over, now);
+    if (verdict == Verdict::admitted) actors.leave(due.key, due.number, status, now.steady);
+    actors.on_due_ended(due, Actors::End::over, now);
     return verdict;
   }
   void set_timer(dapr::Times times) {
@@ -90,7 +91,7 @@ TEST_CASE("an idle actor is deactivated, and each call postpones the deactivatio
   const auto due = host.next();
   REQUIRE((due && !due->timer));
   CHECK(host.actors.is_active(a));  // until the deactivation has reached the app
-  CHECK(host.carry_out(*due) == Verdict::goes);
+  CHECK(host.carry_out(*due) == Verdict::admitted);
   CHECK_FALSE(host.actors.is_active(a));
   CHECK(host.wake_at() == never);
 }
@@ -109,7 +110,7 @@ TEST_CASE("a call that comes before the deactivation keeps the actor") {
 
 TEST_CASE("an actor with a call in progress is not idle") {
   Host host;
-  REQUIRE(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Verdict::goes);
+  REQUIRE(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Verdict::admitted);
   host.pass(60s);
   CHECK_FALSE(host.next());
   host.actors.leave(a, 0, 200, host.now.steady);
@@ -123,7 +124,7 @@ TEST_CASE("a timer fires at its period and keeps its actor active") {
     host.pass(pause);
     const auto due = host.next();
     REQUIRE((due && due->timer && due->timer->name == "t"));
-    CHECK(host.carry_out(*due) == Verdict::goes);
+    CHECK(host.carry_out(*due) == Verdict::admitted);
   }
   host.pass(10s);
   const auto due = host.next();
@@ -137,7 +138,7 @@ TEST_CASE("timers end with their actor") {
   host.pass(10s);
   const auto due = host.next();
   REQUIRE((due && !due->timer));
-  CHECK(host.carry_out(*due) == Verdict::goes);
+  CHECK(host.carry_out(*due) == Verdict::admitted);
   CHECK(host.wake_at() == never);
 }
 
@@ -167,7 +168,7 @@ TEST_CASE("an actor whose state others have changed is deactivated before its ne
   const auto due = host.next();
   REQUIRE((due && !due->timer));
   CHECK(host.actors.enter(a, 0, 3, host.type, host.now.steady) == Verdict::outdated);
-  CHECK(host.carry_out(*due, 3) == Verdict::goes);
+  CHECK(host.carry_out(*due, 3) == Verdict::admitted);
   host.call(3);
 }
 
@@ -177,7 +178,7 @@ TEST_CASE("a deactivation that fails is tried again while the actor is outdated"
   host.actors.invalidate(a, host.now.steady);
   const auto due = host.next();
   REQUIRE(due);
-  host.actors.ended(*due, Actors::End::undelivered, host.now);  // it has not reached the app
+  host.actors.on_due_ended(*due, Actors::End::undelivered, host.now);  // it has not reached the app
   CHECK(host.wake_at() == host.now.steady + 1s);
 }
 
@@ -225,8 +226,8 @@ TEST_CASE("an actor that has only timers is dropped at once when it moves") {
 
 TEST_CASE("the depth of a chain of actor calls is limited") {
   Host host;
-  CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Verdict::goes);
-  CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Verdict::goes);
+  CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Verdict::admitted);
+  CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Verdict::admitted);
   CHECK(host.actors.enter(a, 0, 0, host.type, host.now.steady) == Verdict::too_deep);
   CHECK(host.actors.count() == Actors::Counts{{"dapr/T/", 1}});
 }
@@ -250,7 +251,7 @@ TEST_CASE(
   host.pass(1s);
   const auto timer = host.next();
   REQUIRE((timer && timer->timer));
-  CHECK(host.carry_out(*timer) == Verdict::goes);
+  CHECK(host.carry_out(*timer) == Verdict::admitted);
   host.pass(10s);
   host.carry_out(host.deactivation());
   host.call();
@@ -264,7 +265,7 @@ TEST_CASE("a timer call that has not reached the app is retried, unless its TTL 
   const bool expires = GENERATE(false, true);
   Host host;
   host.set_timer({.ttl = expires ? "500ms" : ""});
-  host.actors.ended(host.next().value(), Actors::End::undelivered, host.now);
+  host.actors.on_due_ended(host.next().value(), Actors::End::undelivered, host.now);
   CHECK_FALSE(host.next());
   host.pass(1s);
   CHECK(host.next().has_value() == !expires);
@@ -311,8 +312,8 @@ TEST_CASE("a deactivation takes effect if the app responds after its timeout") {
   host.call();
   host.pass(10s);
   const auto due = host.deactivation();
-  REQUIRE(host.actors.enter(a, due.number, 0, host.type, host.now.steady) == Verdict::goes);
-  host.actors.ended(due, Actors::End::over, host.now);
+  REQUIRE(host.actors.enter(a, due.number, 0, host.type, host.now.steady) == Verdict::admitted);
+  host.actors.on_due_ended(due, Actors::End::over, host.now);
   host.pass(10s);
   CHECK_FALSE(host.next());
   const int status = GENERATE(200, 503);
@@ -331,7 +332,7 @@ TEST_CASE("the number of timers and deactivations in flight is limited") {
   REQUIRE(first);
   const auto slot = window.begin(host.now.steady);
   CHECK(window.opens_at() == never);
-  host.actors.ended(*first, Actors::End::over, host.now);
+  host.actors.on_due_ended(*first, Actors::End::over, host.now);
   window.end(slot, host.now.steady);
   CHECK(window.opens_at() <= host.now.steady);
   CHECK(host.next());
@@ -348,7 +349,7 @@ TEST_CASE("the limits of actors and of timer bytes apply to all tables together"
   for (int i = 1; i < 10; ++i) host.call(0, "dapr/T/" + std::to_string(i));
   CHECK(other.enter("dapr/T/b", 0, 0, host.type, host.now.steady) == Verdict::full);
   host.replace_process();
-  CHECK(other.enter("dapr/T/b", 0, 0, host.type, host.now.steady) == Verdict::goes);
+  CHECK(other.enter("dapr/T/b", 0, 0, host.type, host.now.steady) == Verdict::admitted);
 }
 
 TEST_CASE("an actor keeps its stamp until its deactivation has reached the app") {
@@ -356,12 +357,12 @@ TEST_CASE("an actor keeps its stamp until its deactivation has reached the app")
   host.call(1);
   host.pass(10s);
   for (const auto status : {std::optional<int>(), {503}, {429}, {502}, {503}}) {
-    CHECK(host.carry_out(host.deactivation(), 2, status) == Verdict::goes);
+    CHECK(host.carry_out(host.deactivation(), 2, status) == Verdict::admitted);
     CHECK(host.actors.enter(a, 0, 2, host.type, host.now.steady) == Verdict::outdated);
     CHECK_FALSE(host.actors.is_cache_current(a, 2));
     host.pass(1s);
   }
-  CHECK(host.carry_out(host.deactivation(), 2) == Verdict::goes);
+  CHECK(host.carry_out(host.deactivation(), 2) == Verdict::admitted);
   host.call(2);
 }
 
@@ -384,7 +385,7 @@ TEST_CASE("an actor that becomes outdated during its deactivation is deactivated
   const auto due = host.deactivation();
   host.actors.invalidate(a, host.now.steady);
   CHECK_FALSE(host.next());
-  CHECK(host.carry_out(due) == Verdict::goes);
+  CHECK(host.carry_out(due) == Verdict::admitted);
   CHECK(host.wake_at() == never);
 }
 
@@ -394,7 +395,7 @@ TEST_CASE("a save can be repeated on the former stamp until it is confirmed") {
   host.actors.begin_save(a, 0, 5);
   host.actors.begin_save(a, 0, 7);
   CHECK(host.actors.is_cache_current(a, 0));
-  host.actors.saved(a, 7);
+  host.actors.end_save(a, 7);
   CHECK(host.actors.is_cache_current(a, 7));
   CHECK_FALSE(host.actors.is_cache_current(a, 0));
 }

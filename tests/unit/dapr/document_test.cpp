@@ -37,7 +37,7 @@ Reminder reminder(std::string name, Times times) {
 // The next reminder is called at its time.
 bool call_next(Document& document, bool succeeded) {
   const Reminder next = *document.next_reminder();
-  return document.called(next, succeeded, next.due());
+  return document.record_reminder_call(next, succeeded, next.due());
 }
 
 }  // namespace
@@ -136,11 +136,11 @@ TEST_CASE("the end of a call does not touch a reminder that was changed meanwhil
   Document document;
   document.set(reminder("r", {.due_time = "1s"}));
   document.set(reminder("r", {.due_time = "2s"}));
-  CHECK_FALSE(document.called(reminder("r", {.due_time = "1s"}), true, now + 1s));
-  CHECK_FALSE(document.called(reminder("none", {.due_time = "1s"}), true, now + 1s));
+  CHECK_FALSE(document.record_reminder_call(reminder("r", {.due_time = "1s"}), true, now + 1s));
+  CHECK_FALSE(document.record_reminder_call(reminder("none", {.due_time = "1s"}), true, now + 1s));
   Reminder with_other_data = *document.next_reminder();
   with_other_data.data = "1";
-  CHECK_FALSE(document.called(with_other_data, true, now + 2s));
+  CHECK_FALSE(document.record_reminder_call(with_other_data, true, now + 2s));
   CHECK(document.next_reminder()->due() == now + 2s);
 }
 

@@ -69,11 +69,11 @@ TEST_CASE("each reminder is a message of its actor, and a change touches only th
   CHECK(actor.snapshot.alarm == WallTime{});
   CHECK(actor.change([](Document&) {}) == 0);
 
-  CHECK(actor.change([](Document& document) { document.called(a, false, now + 1s); }) == 1);
+  CHECK(actor.change([](Document& document) { document.record_reminder_call(a, false, now + 1s); }) == 1);
   CHECK(actor.in_outbox().front().failures == 1);
   CHECK(actor.change([](Document& document) { document.remove_reminder("a"); }) == 1);
   CHECK(actor.in_outbox() == std::vector{b});
-  CHECK(actor.change([](Document& document) { document.called(b, true, now + 2s); }) == 1);
+  CHECK(actor.change([](Document& document) { document.record_reminder_call(b, true, now + 2s); }) == 1);
   CHECK((actor.snapshot.value == nullptr && actor.outbox() == nullptr));
 }
 

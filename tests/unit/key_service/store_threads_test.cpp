@@ -133,8 +133,7 @@ TEST_CASE_METHOD(Member, "each worker gets the writes, scans and maintenance of 
   CHECK(metrics.store_failures.value() == 0);
 }
 
-TEST_CASE_METHOD(Member,
-                 "the writer renews the lease while a query keeps the maintenance thread") {
+TEST_CASE_METHOD(Member, "the writer renews the lease while a query keeps the maintenance thread") {
   std::promise<void> gate;  // its destruction ends the query
   const auto has_begun = std::make_shared<std::atomic<bool>>(false);
   const auto slow_query = [has_begun, opened = gate.get_future().share()](store::Store&) {
@@ -258,8 +257,7 @@ TEST_CASE_METHOD(Member,
   CHECK(database.state().written_at.at(lower) == 2);
 }
 
-TEST_CASE_METHOD(Member,
-                 "after a failover of a worker its cached keys are compared without a request") {
+TEST_CASE_METHOD(Member, "after a failover of a worker its cached keys are compared without a request") {
   REQUIRE((changes(lower) && changes(upper)));
   REQUIRE(wait_until([&] { return server(1).maintained.any(); }));  // its first incarnation is known
   database.change([](State& state) {
@@ -275,8 +273,7 @@ TEST_CASE_METHOD(Member,
   CHECK(metrics.lost.value() == 1);
 }
 
-TEST_CASE_METHOD(Member,
-                 "after a restart, only a read that fails at the new server refuses a cached key") {
+TEST_CASE_METHOD(Member, "after a restart, only a read that fails at the new server refuses a cached key") {
   const auto set_loads = [&](Mode mode) {
     database.change([mode](State& state) { state.servers[1].loads = mode; });
   };

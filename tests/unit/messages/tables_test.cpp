@@ -407,7 +407,7 @@ TEST_CASE("the messages of all servers are summed, and each warning lasts as lon
   const Outboxes coordinator("file");
   const auto set_paused = [&](bool is_paused) {
     REQUIRE(messages::set_paused(*coordinator.store, "/a", is_paused).has_value());
-    REQUIRE(node.read_paused(*coordinator.store, health).has_value());
+    REQUIRE(node.reload_paused_paths(*coordinator.store, health).has_value());
   };
 
   poll(1, {.due = 1, .failing = 2, .oldest_due = 299s});

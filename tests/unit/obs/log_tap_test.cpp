@@ -100,7 +100,7 @@ TEST_CASE("a reader that is too slow loses the oldest lines and learns how many"
   const auto rest = slow.take(1'000'000);
   CHECK(rest.lost == 0);
   CHECK_THAT(rest.text, Contains("event_" + std::to_string(sent - 1) + "\n"));
-  CHECK_THAT(lost_line(100), Contains("warn log_lines_lost lines=100"));
+  CHECK_THAT(lines_lost_notice(100), Contains("warn log_lines_lost lines=100"));
   log(Level::info, "once_more");
   CHECK_THAT(read_until(slow, "once_more"), Contains("once_more"));
   CHECK(wakes == 2);

@@ -23,7 +23,7 @@ std::string logged(const swim::Notice& notice, ControlMetrics& metrics) {
   const int saved = dup(STDERR_FILENO);
   dup2(fileno(file), STDERR_FILENO);
   start_log(Level::trace, false);
-  note(notice, metrics);
+  log_notice(notice, metrics);
   stop_log();
   dup2(saved, STDERR_FILENO);
   close(saved);
@@ -83,15 +83,15 @@ TEST_CASE("each notice logs one line") {
 
 TEST_CASE("each notice changes its own metrics, with and without a log") {
   ControlMetrics metrics;
-  note(swim::MemberChanged{}, metrics);
-  note(swim::ProbeFailed{}, metrics);
-  note(swim::ProbeFailed{}, metrics);
-  note(swim::Refuted{}, metrics);
-  note(swim::FullSync{"a", false, 1}, metrics);
-  note(swim::FullSync{"a", true, 1}, metrics);
-  note(swim::FullSync{"a", true, 1}, metrics);
-  note(swim::RingInputChanged{}, metrics);
-  note(swim::JoinComplete{1}, metrics);
+  log_notice(swim::MemberChanged{}, metrics);
+  log_notice(swim::ProbeFailed{}, metrics);
+  log_notice(swim::ProbeFailed{}, metrics);
+  log_notice(swim::Refuted{}, metrics);
+  log_notice(swim::FullSync{"a", false, 1}, metrics);
+  log_notice(swim::FullSync{"a", true, 1}, metrics);
+  log_notice(swim::FullSync{"a", true, 1}, metrics);
+  log_notice(swim::RingInputChanged{}, metrics);
+  log_notice(swim::JoinComplete{1}, metrics);
   CHECK(metrics.member_changes.value() == 1);
   CHECK(metrics.ping_failures.value() == 2);
   CHECK(metrics.refutations.value() == 1);

@@ -149,7 +149,7 @@ class Cluster {
           [this, request = std::make_shared<Request>(Request{room, owner})] { place(request); });
   }
 
-  // RequestPin::enter() and grant()
+  // RequestPin::acquire() and try_assign_elsewhere()
   void place(const RequestPtr& request) {
     Member& owner = request->owner;
     const ownership::Holder known = holder(owner, request->room);
@@ -163,7 +163,7 @@ class Cluster {
     send_to_holder(request, chosen);
   }
 
-  // RequestPin::send_to_holder() and accept()
+  // RequestPin::prepare_attempt_at_holder() and accept_offer()
   void send_to_holder(const RequestPtr& request, Member& to) {
     bool is_grant = false;
     std::uint32_t bound = 0;
@@ -181,7 +181,7 @@ class Cluster {
     });
   }
 
-  // RequestPin::end_attempt() and holder_refuses()
+  // RequestPin::end_attempt() and record_holder_refusal()
   void on_answer(const RequestPtr& request, const Member& from, bool was_grant, bool has_accepted,
                  Instant asked) {
     using enum ownership::Pin::GrantEnd;

@@ -64,7 +64,7 @@ TEST_CASE("a pointer finds what nlohmann's pointer finds, and in the start of a 
     const JsonPointer tokens = parse_json_pointer(path).value();
     const JsonValue whole = find_json(text, tokens), part = find_json(start, tokens);
     REQUIRE(whole.text == expected(document, pointer));
-    REQUIRE((whole.is_valid && !whole.is_twice));
+    REQUIRE((whole.is_valid && !whole.has_duplicate_name));
     REQUIRE((!part.is_valid && (part.text.empty() || part.text == whole.text)));
     found += !whole.text.empty();
   }

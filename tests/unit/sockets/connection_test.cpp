@@ -182,7 +182,7 @@ TEST_CASE("pings and heartbeats go on while a message waits, and a silent client
   CHECK(socket.next() == send_message);
   CHECK((socket.next() == heartbeat && socket.elapsed() == 20s));
   CHECK((socket.next() == ping && socket.elapsed() == 25s));
-  socket.heard();
+  socket.on_client_input();
   CHECK(socket.next() == heartbeat);
   CHECK(socket.next() == ping);
   CHECK(socket.next() == heartbeat);

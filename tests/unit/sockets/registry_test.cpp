@@ -390,7 +390,7 @@ TEST_CASE("a process is dead without its lease or without gossip, while the watc
   const auto death = [](const std::function<ProcessWatch::Round(int)>& round_at) {
     ProcessWatch watch;
     for (int second = 0; second < 60; second += 2)
-      if (!watch.judge(Instant(1h) + 1s * second, round_at(second)).empty()) return second;
+      if (!watch.find_dead(Instant(1h) + 1s * second, round_at(second)).empty()) return second;
     return -1;
   };
   using Round = ProcessWatch::Round;

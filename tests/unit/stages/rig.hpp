@@ -149,19 +149,19 @@ class Rig : worker::Dispatcher, worker::Control {
   explicit Rig(void (*configure)(Config&) = [](Config&) {}) : config_(config_of(configure)) {
     if (!config_.state.store.empty())
       shared_.store.emplace(service, store::Connector(), all_metrics.state, nullptr);
-    static_cast<worker::Parts&>(context) = {.control = this,
-                                            .dispatcher = this,
-                                            .app_queue = &app_queue_,
-                                            .restart_queue = &restart_queue_,
-                                            .detached = &detached_,
-                                            .declarations = &shared_.declarations,
-                                            .features = &features_,
-                                            .upstream_heads = &heads_,
-                                            .load = &load,
-                                            .key_service = &service,
-                                            .access_guards = &access_guards_,
-                                            .store = shared_.store ? &*shared_.store : nullptr,
-                                            .make_pipeline = worker::make_pipeline};
+    static_cast<worker::Components&>(context) = {.control = this,
+                                                 .dispatcher = this,
+                                                 .app_queue = &app_queue_,
+                                                 .restart_queue = &restart_queue_,
+                                                 .detached = &detached_,
+                                                 .declarations = &shared_.declarations,
+                                                 .features = &features_,
+                                                 .upstream_heads = &heads_,
+                                                 .load = &load,
+                                                 .key_service = &service,
+                                                 .access_guards = &access_guards_,
+                                                 .store = shared_.store ? &*shared_.store : nullptr,
+                                                 .make_pipeline = worker::make_pipeline};
     // The features are never started and hear of no views, so they send no requests of their own.
     for (const auto& node : shared_.features)
       if (auto feature = node->make_worker({context, 0, [] {}})) features_.add(std::move(feature));
@@ -369,7 +369,7 @@ class Rig : worker::Dispatcher, worker::Control {
     view_.has_turns = service.gives_turns();
     ++view_.index;
     context.view = std::make_shared<const api::View>(view_);
-    context.take_self_address();
+    context.update_self_address();
     if (ring_moved) {
       context.ring_waiters.wake();
       access_guards_.ring_changed();

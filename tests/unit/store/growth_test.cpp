@@ -137,10 +137,8 @@ TEST_CASE("the pages of a list pass a backlog of expired rows in bounded steps")
   }
   SECTION("keys with responses") {
     // A file finds a response by the end of its id, so equal ids would take quadratic time.
-    place.run(
-        "INSERT INTO ringside_answers (key, slice, id, answer, expires)" +
-        backlog_rows + "'" + std::string(26, '0') + "' || i, 'erased', " + backlog_lasts +
-        "3 ELSE 2 END FROM s");
+    place.run("INSERT INTO ringside_answers (key, slice, id, answer, expires)" + backlog_rows + "'" +
+              std::string(26, '0') + "' || i, 'erased', " + backlog_lasts + "3 ELSE 2 END FROM s");
     place.run("UPDATE ringside_answers SET answer = 'content' WHERE expires = 3");
     pages = test::all_pages(
         [&](const std::string& after) { return store->list_keys_with_responses("k", after, 10); },

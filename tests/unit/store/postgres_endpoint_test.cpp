@@ -24,7 +24,7 @@ std::string order(const PgEndpoint& endpoint) {
 // Returns for how long a refusal has paused the logins. A busy machine can only make that longer.
 Duration pause_after(PgEndpoint& endpoint, const store::Failure& failure) {
   const Instant begun = Clock::now();
-  endpoint.refused(failure);
+  endpoint.record_refused_login(failure);
   while (!endpoint.next_login()) std::this_thread::sleep_for(1ms);
   return Clock::now() - begun;
 }
@@ -50,10 +50,10 @@ TEST_CASE("a silent host is tried last, and the host of the last login first") {
     PgEndpoint endpoint(settings);
     CHECK(order(endpoint) == settings["host"] + "/" + settings["hostaddr"] + "/" + settings["port"]);
     for (int connection = 0; connection < store::connections_per_server; ++connection) {
-      endpoint.was_silent(host, port);
+      endpoint.record_silent_host(host, port);
       CHECK(order(endpoint) == after_silence);
     }
-    endpoint.logged_in(host, port);
+    endpoint.record_login(host, port);
     CHECK(order(endpoint) == after_login);
   }
 }
@@ -66,13 +66,13 @@ TEST_CASE("the pause after a refused login doubles") {
 
 TEST_CASE("a full server pauses no logins, because another session may just have given up its connection") {
   PgEndpoint endpoint({});
-  for (int i = 0; i < 100; ++i) endpoint.refused({.text = "full", .lacks_connections = true});
+  for (int i = 0; i < 100; ++i) endpoint.record_refused_login({.text = "full", .lacks_connections = true});
   CHECK(endpoint.next_login().has_value());
 }
 
 TEST_CASE("a login during a pause gets the last refusal") {
   PgEndpoint endpoint({});
-  for (int i = 0; i < 100; ++i) endpoint.refused(wrong_password);
+  for (int i = 0; i < 100; ++i) endpoint.record_refused_login(wrong_password);
   const auto paused = endpoint.next_login();
   REQUIRE_FALSE(paused.has_value());
   CHECK(paused.error().text == wrong_password.text);
@@ -81,7 +81,7 @@ TEST_CASE("a login during a pause gets the last refusal") {
 
 TEST_CASE("a server that is down causes no pause") {
   PgEndpoint endpoint({});
-  for (int i = 0; i < 100; ++i) endpoint.refused({"connection refused"});
+  for (int i = 0; i < 100; ++i) endpoint.record_refused_login({"connection refused"});
   CHECK(endpoint.next_login().has_value());
 }
 

@@ -35,7 +35,7 @@ TEST_CASE("no wait for the page of a stream passes through a member that departs
   Caller& waiting = rig.send(ask);
   CHECK(rig.at(0)["Ringside-Long-Poll"] == "1");
   rig.context.draining = true;
-  rig.context.open_ended.at(0)->depart();
+  rig.context.open_ended.at(0)->end_for_drain();
   CHECK((waiting.ended && rig.tries[0].aborted));
   rig.send(ask);
   CHECK(rig.at(1)["Ringside-Long-Poll"] != "1");

@@ -117,7 +117,7 @@ struct Rivals {
                       mark_of(producer) + std::string(rng.below(rng.chance(1, 3) ? 90'000 : 400), '.'))})};
     StreamChange& appended = change.operations.of<StreamChange>()[0];
     appended.producer = producer;
-    const StreamVerdict verdict = judge(streams_in(snapshot.parts), appended, start);
+    const StreamVerdict verdict = judge_stream_change(streams_in(snapshot.parts), appended, start);
     const bool is_repeat = verdict == StreamVerdict::repeated;
     if (verdict == StreamVerdict::gap) ++member.ownership;  // its row is out of date
     counts["repeated"] += is_repeat;
@@ -201,7 +201,7 @@ struct Rivals {
 TEST_CASE("a change of a stream gets the verdict that the protocol prescribes") {
   using enum StreamVerdict;
   const auto verdict = [](const StreamsPtr& all, const StreamChange& change) {
-    const StreamVerdict found = judge(all, change, start);
+    const StreamVerdict found = judge_stream_change(all, change, start);
     CHECK(Streams::with(all, {&change, 1}, start).has_value() == (found == applies));
     return found;
   };
@@ -262,8 +262,8 @@ TEST_CASE("the streams of a key, their producers and their unstored bytes are li
   for (int i = 0; i < limits::key_streams; ++i)
     many.push_back(
         std::make_shared<const Stream>(Stream{.name = std::to_string(100'000 + i), .expires = start + 1s}));
-  CHECK(judge(Streams::make(many), creation(), start) == StreamVerdict::too_many);
-  CHECK(judge(Streams::make(many), creation(), start + 1s) == StreamVerdict::applies);
+  CHECK(judge_stream_change(Streams::make(many), creation(), start) == StreamVerdict::too_many);
+  CHECK(judge_stream_change(Streams::make(many), creation(), start + 1s) == StreamVerdict::applies);
 
   const auto empty = after({creation(), produced("idle", 0, 0)});
   auto all = empty;
@@ -273,8 +273,8 @@ TEST_CASE("the streams of a key, their producers and their unstored bytes are li
   CHECK_FALSE(all->streams[0]->producer("idle").has_value());
 
   all = after({append(std::string(limits::streams_unstored_bytes, 'x'))}, empty);
-  CHECK(judge(trimmed(all, empty), append("x"), start) == StreamVerdict::busy);
-  CHECK(judge(trimmed(all, all), append("x"), start) == StreamVerdict::applies);
+  CHECK(judge_stream_change(trimmed(all, empty), append("x"), start) == StreamVerdict::busy);
+  CHECK(judge_stream_change(trimmed(all, all), append("x"), start) == StreamVerdict::applies);
 }
 
 TEST_CASE("two owners never fork a stream, and each confirmed append is in it once") {

@@ -91,14 +91,14 @@ TEST_CASE("a share of the cluster may be damped, at least one member, and two ot
 
 TEST_CASE("flap scores of other members are stored by name, and a decayed one frees its slot") {
   FlapMemory memory(60s, 2);
-  memory.returned(Instant{}, "a");
-  memory.returned(Instant{}, "a");
-  memory.returned(Instant{}, "b");
-  memory.returned(Instant{}, "c");  // no room
+  memory.record_return(Instant{}, "a");
+  memory.record_return(Instant{}, "a");
+  memory.record_return(Instant{}, "b");
+  memory.record_return(Instant{}, "c");  // no room
   CHECK(memory.score(Instant{}, "a") == 1000);
   CHECK(memory.score(Instant{}, "b") == 500);
   CHECK(memory.score(Instant{}, "c") == 0);
-  memory.returned(Instant{} + 1h, "c");
+  memory.record_return(Instant{} + 1h, "c");
   CHECK(memory.score(Instant{} + 1h, "c") == 500);
 }
 
@@ -227,11 +227,12 @@ TEST_CASE("the quota of new members applies to each sender, and not to lists") {
 TEST_CASE("invented senders do not each get a quota") {
   NewcomerQuota quota(3);
   const Instant start{};
-  for (std::size_t i = 0; i < limits::gossip_sources; ++i) quota.take(start, "peer " + std::to_string(i), 1);
-  CHECK(quota.left(start, "one more") == 0);
-  CHECK(quota.left(start, "peer 1") == 2);
-  CHECK(quota.left(start + 60s, "one more") == 3);
-  CHECK(NewcomerQuota(0).left(start, "any") > 1'000'000);
+  for (std::size_t i = 0; i < limits::gossip_sources; ++i)
+    quota.consume(start, "peer " + std::to_string(i), 1);
+  CHECK(quota.remaining(start, "one more") == 0);
+  CHECK(quota.remaining(start, "peer 1") == 2);
+  CHECK(quota.remaining(start + 60s, "one more") == 3);
+  CHECK(NewcomerQuota(0).remaining(start, "any") > 1'000'000);
 }
 
 }  // namespace damping_test

@@ -35,13 +35,13 @@ TEST_CASE("how a member has left decides when it is pinged, and after how much s
     CHECK(left.is_probed("a:1") == row.is_probed);
     CHECK(left.silent("a:1") == row.is_silent);
     CHECK(left.next_deadline() == row.first_ping);
-    CHECK_FALSE(left.failed(fails, "a:1"));
+    CHECK_FALSE(left.on_ping_failed(fails, "a:1"));
     CHECK((left.silent("a:1") && !left.is_probed("a:1")));
-    left.doubt(fails, "a:1");  // it is known to be silent
+    left.ping_soon(fails, "a:1");  // it is known to be silent
     CHECK(left.next_deadline() == fails + 10s);
-    CHECK_FALSE(left.failed(row.forgotten - 1ms, "a:1"));
-    CHECK(left.failed(row.forgotten, "a:1"));
-    left.answered(row.forgotten, "a:1");
+    CHECK_FALSE(left.on_ping_failed(row.forgotten - 1ms, "a:1"));
+    CHECK(left.on_ping_failed(row.forgotten, "a:1"));
+    left.on_ping_answered(row.forgotten, "a:1");
     CHECK(left.is_probed("a:1") == row.is_probed);
     CHECK(left.silent("a:1") == row.is_silent);
   }
@@ -52,11 +52,11 @@ TEST_CASE("a doubted member is pinged at once, but not twice, and only so many p
   for (std::size_t i = 0; i <= limits::left_pings; ++i)
     left.add(start, leave_of("a:" + std::to_string(i)), false);
   CHECK_FALSE(left.take_ping(start));
-  left.doubt(start, "a:3");
+  left.ping_soon(start, "a:3");
   CHECK(left.take_ping(start) == "a:3");
-  left.doubt(start, "a:3");
+  left.ping_soon(start, "a:3");
   CHECK_FALSE(left.take_ping(start));
-  left.doubt_all(start);
+  left.ping_all_soon(start);
   for (std::size_t i = 1; i < limits::left_pings; ++i) CHECK(left.take_ping(start));
   CHECK(left.next_deadline() == never);
   left.end_ping();

@@ -90,14 +90,14 @@ TEST_CASE("the health of a member stays between 0 and its bound and stretches ti
 
 TEST_CASE("a pause is detected once, if an input comes well after it was due") {
   PauseDetector pauses(Instant{}, 400ms);
-  CHECK(pauses.late(Instant{} + 10s, Instant{} + 10s) == 0s);      // nothing was due before
-  CHECK(pauses.late(Instant{} + 20400ms, Instant{} + 20s) == 0s);  // within the tolerance
-  CHECK(pauses.late(Instant{} + 40s, Instant{} + 30s) == 10s);     // slept
-  CHECK(pauses.late(Instant{} + 40s, Instant{} + 30s) == 0s);      // the same sleep
-  CHECK(pauses.late(Instant{} + 40100ms, Instant{} + 30s) == 0s);  // still catching up
+  CHECK(pauses.measure_lateness(Instant{} + 10s, Instant{} + 10s) == 0s);      // nothing was due before
+  CHECK(pauses.measure_lateness(Instant{} + 20400ms, Instant{} + 20s) == 0s);  // within the tolerance
+  CHECK(pauses.measure_lateness(Instant{} + 40s, Instant{} + 30s) == 10s);     // slept
+  CHECK(pauses.measure_lateness(Instant{} + 40s, Instant{} + 30s) == 0s);      // the same sleep
+  CHECK(pauses.measure_lateness(Instant{} + 40100ms, Instant{} + 30s) == 0s);  // still catching up
   CHECK(pauses.paused_since(Instant{} + 39s));
   CHECK(!pauses.paused_since(Instant{} + 40s));
-  CHECK(pauses.late(Instant{} + 90s, never) == 0s);
+  CHECK(pauses.measure_lateness(Instant{} + 90s, never) == 0s);
 }
 
 TEST_CASE("the suspect timeout is six times as long with one accuser, and the plain one with three") {

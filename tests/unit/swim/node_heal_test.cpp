@@ -174,7 +174,7 @@ TEST_CASE("heal checks have a probability that gives clusters of any size the sa
     for (int i = 0; i < 10'000; ++i) {
       CHECK(clock.next_deadline() == now + 1s);
       now = clock.next_deadline();
-      looks += clock.take(now, members, rng) ? 1 : 0;
+      looks += clock.should_check_now(now, members, rng) ? 1 : 0;
     }
     const double expected = std::min(1.0, 3.0 / static_cast<double>(members)) * 10'000;
     INFO(members << " members: " << looks << " looks, " << expected << " expected");
@@ -195,19 +195,19 @@ TEST_CASE("a member that has lost half of the cluster starts heal checks at once
   CHECK(clock.next_deadline() == now + 1s);
   for (int i = 0; i < 10; ++i) {
     now = clock.next_deadline();
-    CHECK(clock.take(now, 100, rng));
+    CHECK(clock.should_check_now(now, 100, rng));
     CHECK(clock.next_deadline() == now + 1s);
   }
   now += 90s;
-  CHECK(clock.take(now, 100, rng));
+  CHECK(clock.should_check_now(now, 100, rng));
   CHECK(clock.next_deadline() == now + 10s);
-  clock.repaired(now);  // wrongly accused members refute now
+  clock.on_suspicions_sent(now);  // wrongly accused members refute now
   CHECK(clock.next_deadline() == now + 300ms);
   now += 600s;
-  CHECK(clock.take(now, 100, rng));
+  CHECK(clock.should_check_now(now, 100, rng));
   CHECK(clock.next_deadline() == now + 30s);
   clock.set_lonely(now, false);
-  clock.repaired(now);
+  clock.on_suspicions_sent(now);
   CHECK(clock.next_deadline() == now + 30s);
 }
 

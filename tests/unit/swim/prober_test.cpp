@@ -29,7 +29,7 @@ TEST_CASE("one successful helper means reachable, else a failed ping unreachable
     prober.start(Instant{});
     const auto probe = prober.begin(Instant{}, {"a:1", 5}, never);
     CHECK(prober.pinging(probe));
-    prober.ask(Instant{}, c.answers.size(), never);
+    prober.on_helpers_asked(Instant{}, c.answers.size(), never);
     CHECK(prober.asking(probe));
     for (std::size_t i = 0; i + 1 < c.answers.size(); ++i)
       CHECK(!prober.on_helper(Instant{}, "h:1", c.answers[i]));
@@ -43,7 +43,7 @@ TEST_CASE("a probe without helpers does not inherit the helpers' results of the 
   const Instant now{};
   Prober prober(200ms);
   prober.begin(now, {"a:1", 1}, now + 1s);
-  prober.ask(now, 2, now + 1s);
+  prober.on_helpers_asked(now, 2, now + 1s);
   prober.on_helper(now, "b:1", swim::HelperReport::unreachable);
   prober.on_helper(now, "c:1", swim::HelperReport::nothing);
   prober.end(now, false);
@@ -56,7 +56,7 @@ TEST_CASE("a successful helper ends the wait for the other helpers") {
   Prober prober(200ms);
   prober.start(Instant{});
   prober.begin(Instant{}, {"a:1", 5}, never);
-  prober.ask(Instant{}, 3, never);
+  prober.on_helpers_asked(Instant{}, 3, never);
   CHECK(!prober.on_helper(Instant{}, "h:1", Says::nothing));
   CHECK(prober.on_helper(Instant{}, "h:1", Says::reachable) == Outcome::reachable);
 }
@@ -65,7 +65,7 @@ TEST_CASE("when a helper does not reach the target either, the others have as mu
   Prober prober(200ms);
   prober.start(Instant{});
   prober.begin(Instant{}, {"a:1", 5}, never);
-  prober.ask(Instant{}, 3, never);
+  prober.on_helpers_asked(Instant{}, 3, never);
   CHECK(!prober.on_helper(Instant{} + 1s, "h:1", Says::nothing));
   CHECK(prober.next_deadline() == never);
   CHECK(!prober.on_helper(Instant{} + 2s, "h:2", Says::unreachable));

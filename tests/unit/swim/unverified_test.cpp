@@ -81,16 +81,16 @@ TEST_CASE("a newcomer is pinged at once, and ever more rarely when it does not a
   unverified.add(start, "a");
   unverified.add(start, "a");
   CHECK(unverified.next_deadline() == start);
-  CHECK(unverified.take(start) == "a");
-  CHECK(!unverified.take(start));
+  CHECK(unverified.take_due_ping(start) == "a");
+  CHECK(!unverified.take_due_ping(start));
   Instant now = start;
   for (const Duration pause : {1s, 2s, 4s, 8s, 16s, 30s, 30s}) {
-    unverified.failed(now, "a");
-    unverified.failed(now, "a");  // once is enough
+    unverified.on_ping_failed(now, "a");
+    unverified.on_ping_failed(now, "a");  // once is enough
     CHECK(unverified.next_deadline() == now + pause);
-    CHECK(!unverified.take(now));
+    CHECK(!unverified.take_due_ping(now));
     now += pause;
-    CHECK(unverified.take(now) == "a");
+    CHECK(unverified.take_due_ping(now) == "a");
   }
   CHECK(unverified.remove(now, "a"));
   CHECK(!unverified.remove(now, "a"));
@@ -102,15 +102,15 @@ TEST_CASE("concurrent pings of new members are limited, and a waiting one is due
   UnverifiedMembers unverified(2);
   const Instant start{};
   for (const char* address : {"a", "b", "c"}) unverified.add(start, address);
-  CHECK(unverified.take(start) == "a");
-  CHECK(unverified.take(start) == "b");
-  CHECK(!unverified.take(start));
+  CHECK(unverified.take_due_ping(start) == "a");
+  CHECK(unverified.take_due_ping(start) == "b");
+  CHECK(!unverified.take_due_ping(start));
   CHECK(unverified.next_deadline() == never);
   CHECK(unverified.remove(start + 5s, "b"));
   CHECK(unverified.next_deadline() == start + 5s);
-  CHECK(unverified.take(start + 5s) == "c");
+  CHECK(unverified.take_due_ping(start + 5s) == "c");
   CHECK(unverified.remove(start + 6s, "c"));
-  unverified.failed(start + 6s, "a");
+  unverified.on_ping_failed(start + 6s, "a");
   CHECK(unverified.next_deadline() == start + 7s);
 }
 

@@ -28,10 +28,10 @@ TEST_CASE("a full queue drops and counts new spans, and takes spans again once a
 
 TEST_CASE("a partial success says how many spans were rejected, and any other body says nothing") {
   const std::string partial = "\x0a\x07\x08\x02\x12\x03old";
-  CHECK(trace::rejections_in(partial).spans == 2);
-  CHECK(trace::rejections_in(partial).message == "old");
+  CHECK(trace::parse_rejections(partial).spans == 2);
+  CHECK(trace::parse_rejections(partial).message == "old");
   for (const std::string& other : {std::string(), std::string("{}"), std::string("OK"), partial.substr(0, 5)})
-    CHECK(trace::rejections_in(other).spans == 0);
+    CHECK(trace::parse_rejections(other).spans == 0);
 }
 
 }  // namespace span_queue_test

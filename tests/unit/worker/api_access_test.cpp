@@ -104,12 +104,12 @@ TEST_CASE("a bearer token is equivalent to Ringside-Token, whatever the scheme's
   access.set_tokens(tokens());
   const ApiAccess::Caller outside{.is_local = false, .is_operator = false};
   const std::string bearer = "bEaReR  " + app_token, basic = "Basic " + app_token;
-  const auto good = access.judge(asking("GET", "/", {{"Authorization", bearer}}), outside);
+  const auto good = access.determine_role(asking("GET", "/", {{"Authorization", bearer}}), outside);
   CHECK(good.role == Role::app);
   CHECK(good.authorization);
   CHECK(good.by_token);
   for (const std::string& other : {basic, app_token, std::string("Bearer"), std::string("Bearer ")}) {
-    const auto bad = access.judge(asking("GET", "/", {{"Authorization", other}}), outside);
+    const auto bad = access.determine_role(asking("GET", "/", {{"Authorization", other}}), outside);
     CHECK(bad.role == Role::none);
     CHECK_FALSE(bad.authorization);
   }
@@ -120,7 +120,8 @@ TEST_CASE("the app's own Authorization is ignored, but a wrong Ringside-Token is
   access.set_tokens(tokens());
   const ApiAccess::Caller local{.is_local = true, .is_operator = false};
   CHECK(refusal(access, local, asking("GET", "/v1/route/k/x", {{"Authorization", "Bearer the-apps"}})) == 0);
-  CHECK_FALSE(access.judge(asking("GET", "/", {{"Authorization", "Bearer the-apps"}}), local).authorization);
+  CHECK_FALSE(
+      access.determine_role(asking("GET", "/", {{"Authorization", "Bearer the-apps"}}), local).authorization);
   CHECK(refusal(access, local, asking("GET", "/v1/route/k/x", {{"Ringside-Token", "wrong"}})) == 401);
 }
 

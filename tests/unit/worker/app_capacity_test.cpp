@@ -13,7 +13,7 @@ namespace {
 
 struct Room : AppCapacity {
   explicit Room(int connections_max = 0) : AppCapacity(connections_max, 3), told(3) {
-    for (std::size_t i = 0; i < 3; ++i) connect(i, [this, i] { ++told[i]; });
+    for (std::size_t i = 0; i < 3; ++i) register_worker(i, [this, i] { ++told[i]; });
   }
   std::vector<int> told;
 };
@@ -22,9 +22,9 @@ struct Room : AppCapacity {
 
 TEST_CASE("a claim notifies a worker that has idle connections, and is taken once") {
   Room room;
-  room.count(0, 5, 0);
-  room.count(1, 2, 2);
-  room.count(2, 1, 1);
+  room.set_connection_counts(0, 5, 0);
+  room.set_connection_counts(1, 2, 2);
+  room.set_connection_counts(2, 1, 1);
   CHECK_FALSE(room.take_claim());
   room.claim();
   CHECK(room.told == std::vector<int>{0, 1, 0});
@@ -34,7 +34,7 @@ TEST_CASE("a claim notifies a worker that has idle connections, and is taken onc
 
 TEST_CASE("a claim stays pending while no worker has an idle connection") {
   Room room;
-  room.count(0, 5, 0);
+  room.set_connection_counts(0, 5, 0);
   CHECK_FALSE(room.any_idle());
   room.claim();
   CHECK(room.told == std::vector<int>{0, 0, 0});
@@ -43,27 +43,27 @@ TEST_CASE("a claim stays pending while no worker has an idle connection") {
 
 TEST_CASE("each connection over the app's connection limit closes an idle one") {
   Room room(4);
-  room.count(0, 2, 1);
-  room.count(1, 2, 0);
-  room.opened();
+  room.set_connection_counts(0, 2, 1);
+  room.set_connection_counts(1, 2, 0);
+  room.on_connection_opened();
   CHECK_FALSE(room.take_claim());
-  room.count(1, 3, 0);
-  room.opened();
+  room.set_connection_counts(1, 3, 0);
+  room.on_connection_opened();
   CHECK(room.told == std::vector<int>{1, 0, 0});
   CHECK(room.take_claim());
-  room.count(0, 2, 0);  // none to close: places at the app bound the requests (AppSlots)
-  room.opened();
+  room.set_connection_counts(0, 2, 0);  // none to close: places at the app bound the requests (AppSlots)
+  room.on_connection_opened();
   CHECK_FALSE(room.take_claim());
 }
 
 TEST_CASE("a keep-alive pause applies to all workers, and expires") {
   Room room;
-  CHECK_FALSE(room.paused());
-  room.pause(Clock::now() + std::chrono::hours(1));
-  CHECK(room.paused());
-  room.pause(Clock::now() - std::chrono::milliseconds(1));
-  CHECK_FALSE(room.paused());
-  CHECK_FALSE(room.paused());
+  CHECK_FALSE(room.is_reuse_paused());
+  room.pause_reuse(Clock::now() + std::chrono::hours(1));
+  CHECK(room.is_reuse_paused());
+  room.pause_reuse(Clock::now() - std::chrono::milliseconds(1));
+  CHECK_FALSE(room.is_reuse_paused());
+  CHECK_FALSE(room.is_reuse_paused());
 }
 
 }  // namespace app_capacity_test
