@@ -6,6 +6,7 @@ threads outside the kernel. Unlike a time, the count does not depend on what els
 share an iteration of the event loop, so the row with 64 clients differs by about 1 % between runs, and the row `get` by 0.1 %.
 The row `message` counts the send, the delivery and the removal of a message that does not fail. It and `state` have so few requests
 that the work of each second counts, so that of an idle member is subtracted. They can still differ by 2 %. Repeat them: `--only state,state`.
+The row `append` counts an append of 100 bytes to a stream, with one client and 64 keys.
 The row `echo` counts a message on a held WebSocket and its reply, which change no state.
 The row `state` needs a quiet machine. On a busy one the work of the store for each request differs, and the row by up to 15 %.
 """
@@ -31,7 +32,7 @@ from writes import go_app  # noqa: E402
 
 KEYS = [f"key-{n}" for n in range(200)]
 ROWS = {"get": ("GET", 1, False), "get-64": ("GET", 64, False), "state": ("POST", 1, True),  # method, clients, with a store
-        "message": ("POST", 1, True), "echo": ("POST", 1, True)}
+        "message": ("POST", 1, True), "append": ("POST", 1, True), "echo": ("POST", 1, True)}
 SOCKET_ROUTES = '[{match: "/echo/{room}", key: "{room}", socket: true}]'
 # Under callgrind a member is slow, and it would run its periodic work more often for each request.
 FLAGS = ["--workers", "1", "--net-io", "epoll", "--gossip-period", "5s"]
@@ -58,6 +59,26 @@ def send_messages(entry, app_port, keys):
                 sys.exit(f"a send got {answer.status}: {body.decode()}")
             wait_until(lambda: delivered() == number, 60, "the message arrives once", pause=0.002)
     return len(keys)
+
+
+def send_appends(entry, number):
+    """Returns their number. Creates the streams unless they exist."""
+    paths = [f"/v1/stream/{key}/log" for key in KEYS[:64]]
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", entry.api_port, timeout=60)) as connection:
+        def call(method, path, body):
+            connection.request(method, path, body, {"Content-Type": "text/plain"})
+            answer = connection.getresponse()
+            answer.read()
+            return answer.status
+
+        for index in range(number):
+            path = paths[index % len(paths)]
+            status = call("POST", path, b"x" * 100)
+            if status == 404:
+                status = call("PUT", path, b"")
+            if status not in (201, 204):
+                sys.exit(f"an append got {status}")
+    return number
 
 
 def open_socket(port):
@@ -101,6 +122,8 @@ def count(program, row, app_port, options):
         def load(seconds):
             if client:
                 return send_echoes(client, 2 * len(KEYS) * math.ceil(seconds))
+            if row == "append":
+                return send_appends(entry, len(KEYS) * math.ceil(seconds))
             if row == "message":  # both programs get the same number, because each receipt makes the store larger
                 return send_messages(entry, app_port, KEYS * math.ceil(seconds))
             result = measure.measure(Scenario(row, entry.api_port, KEYS), [options.build / "bench_load", entry.api_port, clients, 0, seconds, method])

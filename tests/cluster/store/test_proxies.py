@@ -182,7 +182,7 @@ class Proxies(ServerTest):
         store = self.role(self.server, "member")
         self.execute("""REVOKE ringside FROM member; GRANT USAGE ON SCHEMA public TO member; GRANT ALL ON ALL TABLES IN SCHEMA public TO member;
                         ALTER TABLE ringside_state ENABLE ROW LEVEL SECURITY;
-                        CREATE POLICY slow ON ringside_state USING (CASE WHEN key = 'slow' AND current_query() LIKE 'SELECT key, slice, version, was,%'
+                        CREATE POLICY slow ON ringside_state USING (CASE WHEN key = 'slow' AND current_query() LIKE '%SELECT key, slice, version, was,%'
                                                                     THEN pg_sleep(600) IS NOT NULL ELSE true END)""")
         self.addCleanup(self.execute, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'member'")
         self.restart(host, store)
