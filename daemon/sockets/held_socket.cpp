@@ -321,9 +321,8 @@ void HeldSocket::send_message(Instant now) {
                             "&crashes=" + std::to_string(deferral.crashes) +
                             (deferral.is_awaited ? "&awaited=true" : "");
   } else {
-    request.feature_fields[0].name = event_field;
-    request.feature_fields[0].value = text =
-        to_string(SocketEvent{SocketEvent::Kind::message, handshake.id, core_.message_number()});
+    text = to_string(SocketEvent{SocketEvent::Kind::message, handshake.id, core_.message_number()});
+    request.feature_fields[0] = {event_field, text};
   }
   request_->send(request, [this] { schedule(); });
 }

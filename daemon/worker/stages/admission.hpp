@@ -214,6 +214,9 @@ class AdmissionStage final : public Stage, RingWaiter {
 
   // Called when the ring changes while the request waits for an owner.
   void ring_changed() override {
+    // on_action() misses the end of the wait if a later stage takes over the request, for example to read the
+    // key's row first.
+    if (!forwarding_.is<forward::AwaitingOwner>()) return context_.ring_waiters.leave(*this);
     if (!sessions_.find_session_host_again(*context_.view))
       return exchange_.act(forwarding_.ring_changed(exchange_.facts()));
     exchange_.renew_routing();

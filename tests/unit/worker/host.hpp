@@ -248,7 +248,7 @@ class Host {
   [[nodiscard]] std::uint16_t ingress_port() const { return ingress_.front().address().port; }
   [[nodiscard]] std::uint16_t tchannel_port() const { return tchannel_.front().address().port; }
   [[nodiscard]] std::uint16_t peer_port() const { return peer_->address().port; }
-  void pass_tunnel_update(net::TunnelUpdate news) { worker_->relay(std::move(news)); }
+  void relay(net::TunnelUpdate news) { worker_->pass_tunnel_update(std::move(news)); }
   void start(std::vector<ring::Server> ring) {
     shared_.emplace(config, metrics_, app::features(), 1);
     worker_ = std::make_unique<worker::Worker>(0, config, metrics_, 1, view(std::move(ring)), control_,
