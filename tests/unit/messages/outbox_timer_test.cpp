@@ -568,7 +568,7 @@ TEST_CASE("a current alarm is read while a sweep pauses") {
 
 TEST_CASE("30,000 alarms that keep failing do not hide one that is due later") {
   // With the lower limit most of them are dropped from memory, and each sweep finds them again.
-  Backlog node(GENERATE(limits::failing_timers, std::size_t{100}));
+  Backlog node(GENERATE(std::size_t{limits::failing_timers}, std::size_t{100}));
   for (Millis now{}; now <= 4s; now += limits::alarm_poll) {
     CAPTURE(now.count());
     node.tick(now);
