@@ -1,6 +1,7 @@
 """The load balancer recipes of config/balancers, with three ringsides behind each: rooms over HTTP and WebSockets, and a rolling
 restart under load."""
 import http.server
+import pathlib
 import re
 import shutil
 import signal
@@ -18,6 +19,13 @@ routes:
 """
 ROOMS = [f"/rooms/{number}/chat" for number in range(20)]
 COMMANDS = {"haproxy.cfg": ["haproxy", "-db", "-f"], "nginx.conf": ["nginx", "-g", "daemon off; master_process off;", "-c"]}
+
+
+def has_connections_to(port):
+    """Whether a client still holds a connection to this loopback port, even one that the server has closed."""
+    established, close_wait = "01", "08"
+    rows = (line.split() for line in pathlib.Path("/proc/net/tcp").read_text(encoding="ascii").splitlines())
+    return any(row[2] == f"0100007F:{port:04X}" and row[3] in (established, close_wait) for row in rows)
 
 
 class App:
@@ -126,7 +134,10 @@ class Balancers(ClusterTest):
 
         # A POST goes to another host if its connection is refused, but never once an app may have run it.
         self.cluster.hosts[0].kill()
-        wait_until(lambda: not accepts(self.ports["10.0.0.1"][0]), 15, "the host refuses connections")
+        # With io_uring, a killed process's connections outlive its listener by a few milliseconds. A POST that the balancer sends
+        # on one of those may have run as far as it knows, so it would rightly fail with 502.
+        dead_port = self.ports["10.0.0.1"][0]
+        wait_until(lambda: not accepts(dead_port) and not has_connections_to(dead_port), 15, "the balancer has no connection to the host")
         bodies = [b"1", b"2", b"3"]
         self.assertEqual([fetch(port, "/form", "POST", body=body).status for body in bodies], [503] * 3)
         self.assertEqual(self.posted, bodies)

@@ -263,7 +263,7 @@ class Rig : worker::Dispatcher, worker::Control {
 
   // --- the event loop
 
-  // Runs everything that is ready. The store answers all reads, and no writes.
+  // Runs everything that is ready. The store answers reads (see `answers_reads`), but no writes.
   void poll() {
     do serve_reads();
     while (io_.poll() > 0);
@@ -383,6 +383,7 @@ class Rig : worker::Dispatcher, worker::Control {
     service.in_shards(keys::all_shards, [&](keys::Table& table, std::size_t) { use(table); });
   }
   void serve_reads() {
+    if (!answers_reads) return;
     in_tables([this](keys::Table& table) {
       std::vector<std::string_view> names;
       std::vector<keys::Loaded> found;
@@ -442,6 +443,7 @@ class Rig : worker::Dispatcher, worker::Control {
   std::deque<Try> tries;
   std::deque<Announcement> announcements;
   std::map<std::string, keys::Row> rows;  // of the store
+  bool answers_reads = true;              // false: reads wait, as with a slow store
 
  private:
   std::map<keys::RepeatId, keys::StoredResponsePtr> responses_;
