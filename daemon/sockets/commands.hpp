@@ -1,7 +1,10 @@
 // `ringside sockets`, which lists the sockets that ringside holds open, sends to them, or closes them.
 #pragma once
 
-#include "daemon/cli/extension.hpp"
+// Only declared, because its header would bring nlohmann/json into the build of the workers (decisions/0111).
+namespace ringside::cli {
+struct Extension;
+}
 
 namespace ringside::sockets {
 

@@ -1,7 +1,10 @@
 // `ringside stream`, and how `ringside inspect` and `ringside state restore` treat streams.
 #pragma once
 
-#include "daemon/cli/extension.hpp"
+// Only declared, because its header would bring nlohmann/json into the build of the workers (decisions/0111).
+namespace ringside::cli {
+struct Extension;
+}
 
 namespace ringside::streams {
 

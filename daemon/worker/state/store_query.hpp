@@ -1,7 +1,7 @@
 // Runs a query on a store thread, and delivers the result back on the worker's thread.
 #pragma once
 
-#include <boost/asio/post.hpp>
+#include <any>
 
 #include "daemon/key_service/store_threads.hpp"
 #include "daemon/worker/exchange/context.hpp"
@@ -16,22 +16,29 @@ class StoreQuery {
   // Calls `read_store` with the store::Store of the key's server, or of server 0 if the key is empty.
   // `read_store` may outlive this object. On success, `on_result` gets the value that `read_store` returned.
   // Calling run() again cancels the earlier query.
-  void run(std::string_view key, auto read_store, auto on_result) {
-    cancel_token_ = std::make_shared<bool>();
-    context_.store->query(
-        std::move(read_store),
-        [this, on_result, weak = std::weak_ptr(cancel_token_), &io = context_.io](auto result) {
-          boost::asio::post(io, [this, on_result, weak, found = std::move(result)]() mutable {
-            if (weak.expired()) return;
-            found ? on_result(std::move(*found))
-                  : on_failure_({api::Code::store_unreachable, found.error().text});
-          });
+  template <class Read>
+  void run(std::string_view key, Read read_store, auto on_result) {
+    using Value = typename std::invoke_result_t<Read, store::Store&>::value_type;
+    start(
+        key,
+        [read_store = std::move(read_store)](store::Store& store, std::any& value) -> store::Answer<void> {
+          auto found = read_store(store);
+          if (!found) return std::move(found).error();
+          value = std::move(*found);
+          return {};
         },
-        key);
+        [on_result = std::move(on_result)](std::any& value) {
+          on_result(std::move(*std::any_cast<Value>(&value)));
+        });
   }
   void cancel() { cancel_token_.reset(); }
 
  private:
+  // The value's type is erased, because compiling the round trip between the threads for each type slows down the
+  // build noticeably.
+  void start(std::string_view key, std::function<store::Answer<void>(store::Store&, std::any&)> read_store,
+             std::function<void(std::any&)> on_value);
+
   Context& context_;
   std::function<void(api::Problem)> on_failure_;
   // A cancellation token: once it is reset, the query's result is discarded.
