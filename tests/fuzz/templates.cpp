@@ -4,6 +4,7 @@
 // `spill`.
 #include <nlohmann/json.hpp>
 
+#include "daemon/json/text.hpp"
 #include "daemon/routes/decide.hpp"
 #include "daemon/routes/learner.hpp"
 #include "tests/fuzz/targets.hpp"
@@ -79,7 +80,8 @@ void compare_with_document(std::string_view text, std::string_view body) {
   const auto pointer = routes::parse_json_pointer(path);
   const routes::JsonValue found = pointer ? routes::find_json(body, *pointer) : routes::JsonValue();
   if (!found.is_valid) return;
-  const Json document = Json::parse(body);
+  // That parser rejects lone surrogates, which JSON.stringify emits and the search therefore tolerates.
+  const Json document = Json::parse(json::without_lone_surrogates(body).value_or(std::string(body)));
   const Json* value = nullptr;
   try {
     value = &document.at(Json::json_pointer(path));
