@@ -36,6 +36,7 @@ void Clients::meet_faults() {
     if (fault.is_of_store()) begin_at(fault.at, 3, &Clients::contend);
     if (fault.kind == Fault::Kind::lost_replies)  // only some of them are lost
       for (int i = 1; i < 8; ++i) begin_at(fault.at + i * fault.lasts / 8, 3, &Clients::contend);
+    if (fault.kind == Fault::Kind::lost_replies) begin_at(fault.at, 3, &Clients::write_alone);
     if (fault.is_planned() && plan_.has(Work::busy_keys)) {
       begin_at(fault.at - 200ms, 3, &Clients::keep_busy);
       begin_at(fault.at - 3 * plan_.store_latency - 6 * plan_.network.latency, 1, &Clients::begin_keys);

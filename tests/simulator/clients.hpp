@@ -52,6 +52,7 @@ class Clients {
   void upgrade(const std::string& key);
   void obstruct_row(const std::string& key);
   void contend(const std::string& key);
+  void write_alone(const std::string& key);
   void repeat_after_rival(const std::string& key);
   void fill_memory(const std::string& key);
   void watch_job(const std::string& key);

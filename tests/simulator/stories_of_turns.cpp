@@ -271,4 +271,21 @@ void Clients::begin_keys(const std::string& prefix) {
     });
 }
 
+// A member whose write has lost its reply must recognise that write in the store. It soon leaves the ring for its
+// trouble with the store, and from then on another member may really change the key. So this story only writes at
+// the very start of the fault.
+void Clients::write_alone(const std::string& key) {
+  const Time began = now();
+  for (int i = 0; i < 8; ++i) {
+    const Call& post = route(history_.add({Operation::Kind::post, key}));
+    const auto renews = [](const Fault& fault) { return fault.kind == Fault::Kind::renewal; };
+    if (history_.ring_changes.back().first > began - 5s || history_.has_failure_of_members(post.span) ||
+        history_.has_fault(post.span, renews))
+      return;
+    if (post.response.body.find("another member has changed") != std::string::npos)
+      return report("wrong_error", key,
+                    post.request + " blames another member, and the key has had one owner");
+  }
+}
+
 }  // namespace ringside::simulator
