@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "daemon/messages/limits.hpp"
+
 namespace ringside::simulator {
 namespace {
 
@@ -173,13 +175,29 @@ class Judge {
     }
   }
 
+  // A long job can be running during so many of the plan's crashes that ringside has to take it for their cause.
+  [[nodiscard]] bool looks_like_poison(const Operation& message) const {
+    using enum Fault::Kind;
+    const auto is_cut_off = [&](const Run& run) {
+      const auto hits_host = [&](const History::Played& each) {
+        const Fault::Kind kind = each.fault.kind;
+        return (kind == app_crash || kind == kill || kind == power_loss) && each.fault.hits(run.host) &&
+               each.span.begin >= run.span.begin;
+      };
+      if (run.operation != message.id || run.status != 0) return false;
+      const auto next_crash = std::ranges::find_if(history_.faults, hits_host);
+      return next_crash != history_.faults.end() && !next_crash->fault.is_by_handler;
+    };
+    return std::ranges::count_if(history_.runs, is_cut_off) > limits::message_crashes;
+  }
+
   void check_message(const Operation& message) {
     using enum Operation::Promise;
     const auto promise =
         message.parent == 0 || is_committed(message.parent) ? message.promise : never_arrives;
     const auto effect = effects_.find(message.id);
     if (effect == effects_.end()) {
-      if (promise == arrives && has_settled_)
+      if (promise == arrives && has_settled_ && !looks_like_poison(message))
         history_.violations.push_back({"lost_message", message.key, message.began,
                                        "message " + std::to_string(message.id) + " has had no effect"});
       return;

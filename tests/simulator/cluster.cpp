@@ -229,7 +229,8 @@ void Cluster::crash(const Host& host, bool with_daemon) {
   Member& member = members_[host.ip - first_ip];
   if (std::exchange(member.is_out, true)) return;
   scheduler_.spawn(process_, [this, &member, with_daemon] {
-    const Fault of_app{Fault::Kind::app_crash, Members().set(member.index), now(), between(rng_, 100ms, 3s)};
+    Fault of_app{Fault::Kind::app_crash, Members().set(member.index), now(), between(rng_, 100ms, 3s)};
+    of_app.is_by_handler = true;
     Fault of_daemon = of_app;
     of_daemon.kind = Fault::Kind::kill;
     Span& span = history_.faults.emplace_back(History::Played{of_app, {now()}}).span;
@@ -240,6 +241,7 @@ void Cluster::crash(const Host& host, bool with_daemon) {
     if (with_daemon) end(member, of_daemon);
     span.end = now();
   });
+  sleep(1min);  // the new thread may start late, and the handler must not respond before its app is killed
 }
 
 void Cluster::advance_clocks(Duration by) {

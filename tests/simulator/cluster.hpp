@@ -23,6 +23,7 @@ class Cluster {
   // Blocks until the store has taken a write of the fault's first member, or for `max_wait`.
   void await_write(const Fault&, Duration max_wait);
   // Kills the app at once, unless a fault has stopped its member. A supervisor starts it again.
+  // A handler of that app calls this, so it only returns if the app is spared.
   void crash(const Host&, bool with_daemon);
   void advance_clocks(Duration);  // the wall clocks of all hosts
   // Stops all daemons with SIGTERM, and waits for their exit.

@@ -44,6 +44,7 @@ struct Fault {
   Time at;
   Duration lasts;              // may be `forever`
   bool follows_write = false;  // it waits up to a second, to come between a commit and its output
+  bool is_by_handler = false;  // a poison message has caused it, so it is not in the plan
 
   [[nodiscard]] bool hits(const std::string& member) const;
   [[nodiscard]] bool is_planned() const { return kind <= Kind::drain; }
