@@ -53,6 +53,8 @@ void Clients::meet_faults() {
       for (const auto story : {&Clients::stop_job, &Clients::watch_and_leave})
         begin_at(fault.at - 500ms, 3, story);
     if (plan_.has(Work::queues)) begin_at(fault.at - 1s, 2, &Clients::queue_across_move);
+    if (plan_.has(Work::long_turns) && plan_.has(Work::calls_among_keys))
+      begin_at(fault.at - 500ms, 3, &Clients::deadlock_across_move);
     if (plan_.has(Work::pin) || plan_.has(Work::learn)) begin_at(fault.at - 500ms, 12, &Clients::learn_twice);
     if (plan_.has(Work::pin) && plan_.has(Work::long_turns) && &fault == &plan_.faults.front())
       begin_at(fault.at - 1s, 3, &Clients::outlast_drain);

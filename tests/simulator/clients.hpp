@@ -80,6 +80,7 @@ class Clients {
   // --- stories_of_moves.cpp
   void span_move(const std::string& key);
   void queue_across_move(const std::string& key);
+  void deadlock_across_move(const std::string& key);
   void outlast_drain(const std::string& key);
   const Call& read_learned(const std::string& key, Duration takes);
   void use_session(const std::string& key, const std::string& prefix, std::string holder, Time used);

@@ -47,6 +47,17 @@ void Clients::queue_across_move(const std::string& key) {
     report("turns_out_of_order", key, "the move has reordered the queue");
 }
 
+// The long turns of two keys call each other. If a key moves meanwhile, the call to it has to queue at the former owner,
+// because only that member knows what the turn is waiting for. Otherwise nobody sees the deadlock, and the turns time out.
+void Clients::deadlock_across_move(const std::string& key) {
+  const auto take_turn = [this](const std::string& caller, const std::string& callee) {
+    route(history_.add({Operation::Kind::post, caller, {.takes = between(rng_, 2s, 4s), .calls = callee}}));
+  };
+  const std::string partner = key + "-partner";
+  start([=] { take_turn(partner, key); });
+  take_turn(key, partner);
+}
+
 // A key that stays is never idle, for longer than drain.timeout.
 void Clients::outlast_drain(const std::string& key) {
   for (int client = 0; client < 2; ++client)
