@@ -88,19 +88,15 @@ Response ui_page(const Call&) {
 Response front_page(const Call& call) {
   const View& view = call.context.view;
   Response response{.content_type = "text/plain; charset=utf-8"};
-  response.body = "ringside " RINGSIDE_VERSION ", node " + view.name + " of cluster " + view.cluster + ": " +
-                  std::string(phase_name(view.phase)) + "\n\n" +
-                  R"(ANY  /v1/route/{key}/{path}   forward a request to the app that owns the key
+  response.body =
+      "ringside " RINGSIDE_VERSION ", node " + view.name + " of cluster " + view.cluster + ": " +
+      std::string(phase_name(view.phase)) + "\n\n" +
+      R"(ANY  /v1/route/{key}/{path}   forward a request to the app that owns the key
 ANY  any path                 the same, with the key in the Ringside-Key header
 ANY  /v1/local/{path}         forward a request to this node's own app
 ANY  /v1/nodes/{name}/{path}  forward a request to that node's app
-POST /v1/send/{key}/{path}    store a message and deliver it to the key, with retries
-GET  /v1/messages             list undelivered messages (?key=, ?state=, ?path=; GET or DELETE .../{key}/{id}, POST .../retry)
-GET  /v1/pauses               list paths whose deliveries are paused (PUT and DELETE /v1/pauses/{path})
-ANY  /v1/stream/{key}/{name}  a key's append-only log: PUT creates, POST appends, GET reads (?offset=-1&live=sse)
-GET  /v1/streams              list streams (?key=)
-GET  /v1/sockets              list open sockets (GET, POST or DELETE .../{key}; POST or DELETE .../{key}/{id})
-POST /v1/scatter              send a request to many apps at once: {"path": "/online", "timeout": "5s"}
+)" + std::string(call.context.feature_usage) +
+      R"(POST /v1/scatter              send a request to many apps at once: {"path": "/online", "timeout": "5s"}
 GET  /v1/lookup/{key}         find a key's owner (?n=3, ?explain=true, ?at=10m; also ?key=, and POST {"keys": [..]})
 GET  /v1/owners/{key}         ask every member who owns the key
 GET  /v1/keys/{key}           inspect a key: its queue, running request, alarm and pinned member

@@ -81,6 +81,7 @@ struct Context {
   // Returns the name of the member that serves the key, which may differ from its owner on the ring; empty:
   // there is none.
   std::function<std::string(std::string_view key)> served_by{};
+  std::string_view feature_usage{};  // the front page's lines about the endpoints of features
 };
 
 // Serves the endpoints of proto/openapi.yaml. Other requests get 404 not_found with a hint, or 405 with

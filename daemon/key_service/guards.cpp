@@ -172,6 +172,11 @@ std::optional<Change> TransactionGuard::seal() {
   });
 }
 
+// No lock is needed, because other threads only touch a transaction that is open.
+Operations TransactionGuard::take_preconditions() {
+  return std::move(transaction_.preconditions);
+}
+
 void TransactionGuard::confirm() {
   if (is_active())
     with_transactions([this](TransactionTable&) { transaction_.state = Transaction::State::committed; });
@@ -186,6 +191,7 @@ void TransactionGuard::release() {
   transaction_.change.reset();
   transaction_.responses.clear();
   transaction_.usage.clear();
+  transaction_.preconditions = {};
   transaction_.notes = {};
 }
 

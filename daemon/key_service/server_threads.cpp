@@ -105,7 +105,7 @@ void ServerThreads::join() {
 }
 
 void ServerThreads::wake_maintainer() {
-  add_query([](const auto&) { return store::Answer<void>(); }, true);
+  add_query([](const auto&) { return store::Answer<void>(); }, QueryKind::urgent);
 }
 
 void ServerThreads::verify_rows() {
@@ -324,7 +324,9 @@ store::Answer<std::vector<Written>> ServerThreads::write_sorted(store::Store& st
 
 // --- queries and maintenance
 
-void ServerThreads::add_query(Query query, bool is_urgent) {
+void ServerThreads::add_query(Query query, QueryKind kind) {
+  if (kind == QueryKind::read) return add_read(std::move(query));
+  const bool is_urgent = kind == QueryKind::urgent;
   std::unique_lock lock(mutex_);
   if (is_urgent || queries_.size() < limits::state_lists) {
     queries_.insert(is_urgent ? queries_.begin() : queries_.end(), std::move(query));
@@ -345,7 +347,8 @@ void ServerThreads::list_responses(Listing listing) {
     service_.with_key(listing.key, [&](Table& table) { table.listed(listing, stored, now); });
     --pending_listings_;
   };
-  query(run, on_listed, false);  // not urgent: those run last in, first out, so it could starve
+  query(run, on_listed,
+        QueryKind::background);  // not urgent: those run last in, first out, so it could starve
 }
 
 // Dequeues and returns up to `most` queries. If the queue is empty, waits for a query until `until`.

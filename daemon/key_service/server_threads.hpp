@@ -1,5 +1,5 @@
 // The threads that make blocking calls to one database server, so that workers never have to. The reader
-// loads rows, the writer stores them, and the maintenance thread runs health checks, cleanup and queries.
+// loads rows and runs short queries, the writer stores them, and the maintenance thread runs health checks, cleanup and listings.
 // Each has its own connection. A batch combines the work of all shards, so a busy member needs few
 // transactions.
 //
@@ -19,6 +19,15 @@
 #include "daemon/key_service/store_health.hpp"
 
 namespace ringside::keys {
+
+// Which thread runs a query, and in which order.
+enum class QueryKind : std::uint8_t {
+  background,  // the maintenance thread, for listings and anything else that may be slow
+  // The same, but it jumps the queue and is exempt from limits::state_lists, so the caller must limit their
+  // number itself.
+  urgent,
+  read,  // the reader, for a SELECT that takes a few milliseconds at most and that a request waits for
+};
 
 class ServerThreads {
  public:
@@ -45,11 +54,9 @@ class ServerThreads {
   void wake_maintainer();  // call when MemberLease::next_round() has changed
   void resign();           // gives up the lease; call after join()
 
-  // Queues `run` for the maintenance thread, and passes its result to `on_result` on any thread. An urgent
-  // query jumps the queue and is exempt from limits::state_lists, so the caller must limit the number of
-  // urgent queries itself.
+  // Queues `run`, and passes its result to `on_result` on any thread. The query fails if the queue is full.
   template <class Run, class OnResult>
-  void query(Run run, OnResult on_result, bool is_urgent) {
+  void query(Run run, OnResult on_result, QueryKind kind) {
     add_query(
         [run, on_result](store::Answer<store::Store*> store) {
           auto result = store ? run(**store) : store.error();
@@ -57,7 +64,7 @@ class ServerThreads {
           on_result(std::move(result));
           return outcome;
         },
-        is_urgent);
+        kind);
   }
 
  private:
@@ -87,6 +94,9 @@ class ServerThreads {
   // Reads the items, and splits the batch after a failure to find the keys that cause it.
   template <class Item, class Read, class Result>
   [[nodiscard]] store::Answer<void> read_in_parts(std::span<const Item>, const Read&, ReadResults<Result>&);
+  void add_read(Query);
+  [[nodiscard]] Query take_read();  // null: none is queued
+  [[nodiscard]] store::Answer<void> run_reads();
   [[nodiscard]] store::Answer<void> probe_reads();  // tests whether reads work again
   void serve_writes();
   void serve_as_extra_writer(std::size_t writer);
@@ -100,7 +110,7 @@ class ServerThreads {
   // Whether enough changes are about to arrive that the next transaction should wait for them.
   [[nodiscard]] bool expects_changes(const Batch& last, bool had_more);
   [[nodiscard]] store::Answer<std::vector<Written>> write_sorted(store::Store&, std::span<Write>);
-  void add_query(Query, bool is_urgent);
+  void add_query(Query, QueryKind);
   void list_responses(Listing);  // queues a query for the ids of a key's stored responses
   [[nodiscard]] std::vector<Query> take_queries(std::size_t most, Instant until);
   void run_maintenance();
@@ -141,8 +151,8 @@ class ServerThreads {
 
   std::mutex mutex_;
   std::condition_variable has_queries_, has_stopped_, has_backlog_;
-  std::deque<Query> queries_;
-  store::Failure connect_failure_;  // the failure that set reconnect_at_
+  std::deque<Query> queries_, reads_;  // for the maintenance thread, and for the reader
+  store::Failure connect_failure_;     // the failure that set reconnect_at_
 
   std::vector<std::thread> threads_;
   std::vector<std::thread> extra_writers_;  // guarded by mutex_ until stop()

@@ -1,4 +1,4 @@
-// The reader thread, which loads rows and stored responses. It also distinguishes an unreadable key from a
+// The reader thread, which loads rows and stored responses, and runs the queries of QueryKind::read. It also distinguishes an unreadable key from a
 // failing server.
 #include <algorithm>
 #include <iterator>
@@ -42,6 +42,7 @@ void ServerThreads::serve_reads() {
       return read_failed ? probe_reads() : connect_reader();
     });
     if (outcome) outcome = read_responses(shards);
+    if (outcome) outcome = run_reads();
     if (outcome) {
       read_failed = false;
       report_healthy(Role::reader);
@@ -53,6 +54,7 @@ void ServerThreads::serve_reads() {
       if (!stopping_ && !service_.store.servers[id_].is_down) static_cast<void>(fetch_status(Role::reader));
       service_.in_shards(all_shards,
                          [this](Table& table, std::size_t) { table.reads_failed(service_.now(), id_); });
+      while (const Query query = take_read()) static_cast<void>(query(outcome.error()));
     }
     if (must_verify) service_.in_shards(all_shards, [this](Table& table, std::size_t) { table.verify(id_); });
     if (!outcome && stops_within(backoff_after(Role::reader, outcome.error()))) return;
@@ -82,7 +84,7 @@ void ServerThreads::check_if_read_is_slow(Instant now) {
       since.compare_exchange_strong(current, Clock::now());
     is_checking_slow_read_ = false;
   };
-  query([](store::Store& store) { return store.status(); }, on_status, true);
+  query([](store::Store& store) { return store.status(); }, on_status, QueryKind::urgent);
 }
 
 // Reads `items` and appends the results. If the read fails while other reads work, it is retried in parts, so
@@ -150,6 +152,45 @@ store::Answer<void> ServerThreads::read_responses(ShardSet shards) {
   shares.give(responses.found, [&](Table& table, auto part, Now now) {
     table.looked_up(part, now, id_, responses.unreadable);
   });
+  return {};
+}
+
+void ServerThreads::add_read(Query query) {
+  if (service_.store.cannot_read(Clock::now(), id_)) {
+    const std::string trouble = shared_.health.trouble(id_);
+    return static_cast<void>(
+        query(store::Failure{trouble.empty() ? "it is not responding to reads" : trouble}));
+  }
+  std::unique_lock lock(mutex_);
+  const bool has_room = reads_.size() < limits::store_reads;
+  if (has_room) reads_.push_back(std::move(query));
+  lock.unlock();
+  if (has_room) return service_.to_read[id_].add(1);  // any shard wakes the reader
+  static_cast<void>(query(store::Failure{std::to_string(limits::store_reads) + " reads are waiting for it"}));
+}
+
+ServerThreads::Query ServerThreads::take_read() {
+  const std::lock_guard lock(mutex_);
+  if (reads_.empty()) return nullptr;
+  Query query = std::move(reads_.front());
+  reads_.pop_front();
+  return query;
+}
+
+// A query that fails only fails its own request, unless other reads don't work either.
+store::Answer<void> ServerThreads::run_reads() {
+  std::atomic<Instant>& since = service_.store.servers[id_].reading_since;
+  const Instant until = Clock::now() + limits::store_reads_time;
+  while (const Query query = take_read()) {
+    since = Clock::now();  // waiting reads time this like a batch in flight
+    auto outcome = query(connection_of(Role::reader));
+    if (!outcome && !service_.store.is_read_late(Clock::now(), id_)) outcome = probe_reads();
+    since = never;
+    if (!outcome) return outcome;
+    if (Clock::now() < until) continue;
+    service_.to_read[id_].add(1);  // comes back here after the rows that are waiting
+    break;
+  }
   return {};
 }
 

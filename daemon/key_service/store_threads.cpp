@@ -91,7 +91,7 @@ void StoreThreads::run_watchdog() {
 void StoreThreads::scan_alarms(ServerId server, AlarmScan scan,
                                std::function<void(store::Answer<AlarmPage>)> answer) {
   servers_[server]->query([scan](store::Store& store) { return store.scan_alarms(scan, limits::alarm_page); },
-                          std::move(answer), true);
+                          std::move(answer), QueryKind::urgent);
 }
 
 std::string StoreThreads::trouble(std::string_view key) const {

@@ -111,7 +111,8 @@ struct StateSnapshot {
 // - A lifetime without a value: stale if an unrelated request changed the value while this request ran.
 // - Only operations, the alarm or the stored response: stale if another member changed the key while this
 //   request ran.
-// - Operations: stale if their feature says that one of them no longer applies (PartType::apply()).
+// - Operations or preconditions: stale if their feature says that one of them no longer holds
+//   (PartType::apply()).
 // - A `call`: stale if another attempt of the same API call has been recorded, or may have been.
 //
 // In addition, every change is stale if this node released the key while the request ran, or if the request
@@ -133,6 +134,9 @@ struct Change {
   // The trace span that sets the alarm. commit() stores it as Row::alarm_trace if `alarm` sets a time.
   std::string_view span{};
   Operations operations{};
+  // What the request has read of the key's parts, and so what must still be true. Unlike operations, these
+  // never cause a write.
+  Operations preconditions{};
   Parts* parts_after = nullptr;  // if set, commit() puts the result of `operations` there
   // The call to record in Row::calls. It is recorded as voided unless the change includes a value, an alarm or
   // operations.

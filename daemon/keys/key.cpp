@@ -487,7 +487,9 @@ std::size_t Key::write_bytes() const {
   // The store doesn't rewrite a large value that is unchanged. A fraction of its size still counts, because
   // the value is read back if the write is refused.
   const std::size_t kept = row.value && row.value_version <= stored ? row.value->bytes().size() : 0;
-  return bytes - (kept > limits::large_value_bytes ? kept - kept / 16 : 0) +
+  std::size_t overhead = 0;
+  for (const Parts::Entry& each : row.parts.entries()) overhead += each.part->write_overhead();
+  return bytes + overhead - (kept > limits::large_value_bytes ? kept - kept / 16 : 0) +
          activity->repeats.unstored_bytes(name.size());
 }
 

@@ -29,6 +29,9 @@ class Part : public boost::intrusive_ref_counter<Part> {
 
   // The memory that counts towards state.memory, in bytes.
   [[nodiscard]] virtual std::size_t cached_bytes() const = 0;
+  // What the next write costs the store beyond the bytes that it carries, as an equivalent number of bytes. This
+  // keeps a batch from having so many rows that it delays other keys.
+  [[nodiscard]] virtual std::size_t write_overhead() const { return 0; }
   // Called when the store has confirmed the row's `version`, whose parts are `stored`. Returns the part to
   // keep in memory from now on, which may be this one, or null.
   [[nodiscard]] virtual PartPtr trimmed(const Parts& /*stored*/, Version /*version*/) const { return this; }

@@ -166,6 +166,14 @@ void Table::note_read_by_api(std::string_view name, std::string_view callers) {
       run.was_read_by_api = run.was_read_by_api || run.is_one_of_callers(callers);
 }
 
+void Table::mark_stale(std::string_view name, std::uint64_t transaction_id) {
+  Key* const key = find(name);
+  if (key == nullptr || !key->activity) return;
+  key->invalidate_cache();
+  for (auto& run : key->activity->queue.running)
+    if (run.transaction_id == transaction_id) run.is_stale = true;
+}
+
 bool Table::was_read_by_api(std::string_view key, AccessId id) const {
   return std::ranges::any_of(activity_of(key).queue.running,
                              [id](const auto& run) { return run.id == id && run.was_read_by_api; });

@@ -59,6 +59,9 @@ class Table {
   [[nodiscard]] std::vector<Event> take_events() { return std::exchange(context_.events, {}); }
   // Records that the app has read the value by GET /v1/state, for the running accesses listed in `callers`.
   void note_read_by_api(std::string_view key, std::string_view callers);
+  // Call when a running request has found that the store is ahead of what it saw. Its response is then treated
+  // like a conflict, and the row is read again.
+  void mark_stale(std::string_view key, std::uint64_t transaction_id);
   [[nodiscard]] bool was_read_by_api(std::string_view key,
                                      AccessId) const;  // as recorded by note_read_by_api()
   // Whether a change of the value by a call with these callers would get Committed::caller_is_stale.

@@ -39,6 +39,7 @@ struct Transaction {
   std::optional<Change> change{};              // the combined change of all calls; nullopt: none so far
   std::vector<StoredResponsePtr> responses{};  // the responses to calls with an Idempotency-Key
   std::vector<TurnUsage> usage{};              // for each PartType
+  Operations preconditions{};                  // for Change::preconditions, if the turn changes anything
   Operations notes{};  // what features remember about the turn until it ends; never committed
 
   // Whether the app may still be working in this turn.

@@ -50,6 +50,12 @@ constexpr Endpoint endpoints[] = {
      .is_internal = true},
 };
 
+constexpr std::string_view usage =
+    R"(POST /v1/send/{key}/{path}    store a message and deliver it to the key, with retries
+GET  /v1/messages             list undelivered messages (?key=, ?state=, ?path=; GET or DELETE .../{key}/{id}, POST .../retry)
+GET  /v1/pauses               list paths whose deliveries are paused (PUT and DELETE /v1/pauses/{path})
+)";
+
 std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup& setup) {
   return std::make_unique<Node>(setup.key_service, setup.metrics.state);
 }
@@ -58,7 +64,7 @@ std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup& setup) {
 
 const worker::Feature& feature() {
   static const worker::Feature declaration{
-      .tables = tables(), .start = make_node, .endpoints = endpoints, .effects = effects()};
+      .tables = tables(), .start = make_node, .endpoints = endpoints, .usage = usage, .effects = effects()};
   return declaration;
 }
 

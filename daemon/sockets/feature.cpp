@@ -52,6 +52,10 @@ bool reaches_entry_member(const worker::IncomingRequest& request, int) {
 
 constexpr worker::ResponseField response_fields[] = {{ttl_field, reaches_entry_member}};
 
+constexpr std::string_view usage =
+    R"(GET  /v1/sockets              list open sockets (GET, POST or DELETE .../{key}; POST or DELETE .../{key}/{id})
+)";
+
 std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup& setup) {
   return std::make_unique<Node>(setup);
 }
@@ -62,6 +66,7 @@ const worker::Feature& feature() {
   static const worker::Feature declaration{.tables = tables(),
                                            .start = make_node,
                                            .endpoints = endpoints,
+                                           .usage = usage,
                                            .effects = effects(),
                                            .response_fields = response_fields,
                                            .response_fields_hint =

@@ -22,10 +22,14 @@ const std::string keys_of_apps = "ringside_state WHERE type <> '" + std::string(
 // Buffers rows of one table for insertion into the target.
 class RowBatch final : public CopiedRow {
  public:
-  RowBatch(const TableSchema& table, const Tables& from, bool is_state) : columns_(table.columns) {
+  RowBatch(const Schema& schema, const TableSchema& table, const Tables& from) : columns_(table.columns) {
     std::vector<std::string> selected;
     for (const Column& each : columns_) selected.emplace_back(each.name);
-    if (is_state) selected[state_column::value] = from.value;
+    if (&table == &schema.state) {
+      selected[state_column::value] = from.value;
+      std::ranges::transform(schema.parts, selected.begin() + state_column::first_summary,
+                             &PartTables::summary_sql);
+    }
     query_ = "SELECT " + joined(selected, ", ") + " FROM " + std::string(table.name);
     insert_target_ = std::string(table.name) + " (" + table.column_names + ")";
   }
@@ -91,7 +95,8 @@ bool is_live(const Schema& schema, const TableSchema& table, CopiedRow& row, std
   if (expires != 0 && expires <= now) row.bytes("value") = {};
   return row.bytes("value").data() != nullptr || row.number("alarm") > 0 ||
          std::ranges::any_of(schema.parts, [&](const PartTables* each) {
-           return row.number(each->summary.column) > (each->summary.is_expiry ? now : 0);
+           return row.number(each->summary.column) >
+                  (each->summary.lasts == Summary::Lasts::until_time ? now : 0);
          });
 }
 
@@ -163,7 +168,7 @@ Answer<Copied> copy_rows(const Schema& schema, Tables& from, Tables& to,
   Answer<void> done;
   const auto copy_table = [&](const TableSchema& table, const PartTables::CopyFilter& should_copy) {
     const bool is_state = &table == &schema.state;
-    RowBatch batch(table, from, is_state);
+    RowBatch batch(schema, table, from);
     if (done)
       done = from.run(batch.query(), [&](const ResultRow& row) {
         batch.add(row);

@@ -32,7 +32,7 @@ inline constexpr std::string_view rejection_remedy =
 // A row of ringside_state whose parts haven't been loaded yet.
 struct FoundRow {
   keys::Row row{};
-  std::uint64_t has_parts = 0;  // bit i stands for Schema::parts[i]
+  std::vector<std::int64_t> summaries{};  // in the order of Schema::parts; empty if they are all 0
 };
 // `row` must have all columns of Schema::state.
 FoundRow row_of(const Schema&, const ResultRow& row);

@@ -38,9 +38,10 @@ ListedKey listed_key_of(const ResultRow& row) {
 
 Answer<Page<ListedKey>> SqlStore::list(std::string_view prefix, std::string_view after, int most,
                                        WallTime now) {
-  const std::string sql = "SELECT key, " + value_sql("CAST(length(value) AS bigint)") +
-                          ", value_version, version, type, expires, alarm, changed" +
-                          schema_.summary_columns + " FROM ringside_state" + KeyRange::sql("key");
+  std::string sql = "SELECT key, " + value_sql("CAST(length(value) AS bigint)") +
+                    ", value_version, version, type, expires, alarm, changed";
+  for (const PartTables* each : schema_.parts) sql += ", " + each->summary_sql();
+  sql += " FROM ringside_state" + KeyRange::sql("key");
   const KeyRange range(prefix, after);
   const auto read = [&](int rows, const OnRow& on_row) {
     return select(sql, {range.from, range.until, rows}, on_row);

@@ -24,10 +24,21 @@ class Schema;
 // such part, which saves a query when the key is loaded.
 struct Summary {
   std::string_view column;
-  // If true, the number is the time at which the part expires, and after that the key's row may be deleted.
-  // Otherwise the row is kept until the number is 0.
-  bool is_expiry = false;
+  // For how long a key counts as having the part. It is then listed and backed up, and its row is kept.
+  enum class Lasts : std::uint8_t {
+    until_zero,  // until a write sets the number to 0
+    until_time,  // until the time that the number stands for
+    // Until the number is 0, or the feature's tables have no row for the key. This is for a part that can't tell
+    // when it has become empty, because most of its data is only in the store.
+    while_stored,
+  } lasts = Lasts::until_zero;
   std::vector<Index> indexes{};  // indexes of ringside_state that include the column
+};
+
+// A view of a feature's tables, for users' reports. Ringside itself never reads it.
+struct View {
+  std::string_view name;  // begins with ringside_
+  std::string sqlite_query, postgres_query;
 };
 
 struct PartDeclaration {
@@ -41,12 +52,19 @@ struct PartDeclaration {
   // If false, erasing a key deletes its rows from all `tables`, and PartTables::write() then sees no part in
   // Write::had. If true, erasure is left to write().
   bool has_own_erasure = false;
+  // If true, write() may only mark rows as deleted, and PartTables::purge() removes them later.
+  bool needs_purge = false;
+  std::vector<View> views{};
+
+  // An SQL expression for the summary in a row of ringside_state. It is 0 if Lasts::while_stored has ended.
+  [[nodiscard]] std::string summary_sql() const;
 };
 
-// Keys whose parts are to be loaded, with the versions of their rows.
+// Keys whose parts are to be loaded, with the versions and summaries that their rows have.
 struct WantedParts {
   std::vector<std::string_view> keys;
   std::vector<keys::Version> versions;
+  std::vector<std::int64_t> summaries;
 };
 
 // Rows to insert into one table, and rows to delete from it first.
@@ -129,6 +147,10 @@ class PartTables : public PartDeclaration {
     return std::set<keys::RepeatId>();
   }
 
+  // Removes some of the key's rows that write() has marked as deleted, few enough not to delay other keys.
+  // Returns true if none are left. An erasure doesn't respond until then.
+  [[nodiscard]] virtual Answer<bool> purge(Sql&, std::string_view /*key*/) const { return true; }
+
   // Reads the next page of rows that have been expired for keys::tombstone_time. `select` is a statement without
   // WHERE, on a table with an indexed column `expires`. It must yield `expires` and a text that identifies the row
   // as its first two columns.
@@ -182,8 +204,6 @@ class Schema {
   const std::vector<const PartTables*> parts;
   const TableSchema state, answers;
   std::vector<const TableSchema*> tables;  // `state`, `answers`, and then those of the features
-  // For select lists. Each name is preceded by a comma.
-  std::string summary_columns;
 };
 
 }  // namespace ringside::store

@@ -52,7 +52,7 @@ TableDeclaration answers_table() {
                       {"ringside_answers_expires", "(expires)", Index::In::postgres}}};
 }
 
-// A table, an index or a trigger.
+// A table, a view, an index or a trigger.
 struct SchemaObject {
   std::string name, sql;
 };
@@ -101,6 +101,12 @@ std::vector<SchemaObject> all_objects(const Schema& schema, Dialect dialect) {
       if (declared_index.engines != (is_file ? Index::In::postgres : Index::In::sqlite))
         objects.push_back(index_object(declared_index.name, each.name, declared_index.definition));
   }
+  for (const PartTables* feature : schema.parts)
+    for (const View& view : feature->views) {
+      const std::string name(view.name);
+      objects.push_back({name, is_file ? "CREATE VIEW IF NOT EXISTS " + name + " AS " + view.sqlite_query
+                                       : "CREATE VIEW " + name + " AS " + view.postgres_query});
+    }
   // One ownership::Presence for each running member (members.cpp). Copies omit this table.
   objects.push_back(
       table("ringside_members",
@@ -159,15 +165,24 @@ std::string validation_error(const Contents& has, Dialect dialect, const Expecte
 
 }  // namespace
 
+// These are scalar subqueries, because PostgreSQL may run an EXISTS by hashing the whole table.
+std::string PartDeclaration::summary_sql() const {
+  const std::string column(summary.column);
+  if (summary.lasts != Summary::Lasts::while_stored) return column;
+  std::string has_rows;
+  for (const TableSchema* each : tables)
+    has_rows +=
+        "(SELECT 1 FROM " + std::string(each->name) +
+        " AS part WHERE part.key = ringside_state.key AND part.slice = ringside_state.slice LIMIT 1), ";
+  return "CASE WHEN " + column + " = 0 THEN 0 ELSE " + column + " * coalesce(" + has_rows + "0) END";
+}
+
 Schema::Schema(std::vector<const PartTables*> of_features)
     : parts(std::move(of_features)),
       state(state_table(parts)),
       answers(answers_table()),
       tables{&state, &answers} {
-  for (const PartTables* each : parts) {
-    tables.insert(tables.end(), each->tables.begin(), each->tables.end());
-    summary_columns.append(", ").append(each->summary.column);
-  }
+  for (const PartTables* each : parts) tables.insert(tables.end(), each->tables.begin(), each->tables.end());
 }
 
 std::string Schema::table_pattern() const {
@@ -206,6 +221,9 @@ Finding describe_tables(const Contents& has, const std::vector<std::string>& mis
     return {Finding::Level::ok,
             store + " has all its tables" +
                 (copied == 0 ? "" : "; it was copied or restored at " + rfc3339(WallTime(Millis(copied))))};
+  if (missing.front().starts_with("CREATE VIEW "))
+    return {Finding::Level::warning,
+            store + " lacks a view, which the next member that starts creates: " + missing.front()};
   if (!has.objects.contains("ringside_members"))
     return {Finding::Level::warning,
             store + " lacks ringside_members, which the next member that starts creates"};

@@ -38,7 +38,7 @@ struct Identity {
 // What currently exists in a store.
 struct Contents {
   std::optional<Identity> identity{};  // read this before `objects`, as it is created after them
-  std::set<std::string> objects{};     // names of tables and indexes
+  std::set<std::string> objects{};     // names of tables, views and indexes
 };
 
 // What the caller requires of a store.
@@ -52,7 +52,7 @@ struct Expected {
 // Returns the statements that create the missing tables, indexes and triggers, but not the row of
 // ringside_store. Fails if this member must not use the store. `where` names the store in error messages.
 //
-// Once that row exists, only indexes, ringside_answer_keys with its triggers, and ringside_members may be
+// Once that row exists, only indexes, views, ringside_answer_keys with its triggers, and ringside_members may be
 // missing, unless Expected::will_be_replaced is set.
 [[nodiscard]] Answer<std::vector<std::string>> missing_objects(const Contents&, Dialect,
                                                                const std::string& where, const Expected&);

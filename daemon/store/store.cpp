@@ -33,8 +33,11 @@ FoundRow row_of(const Schema& schema, const ResultRow& row) {
   if (key_row.value && key_row.value_version == keys::Version()) key_row.value_version = key_row.version;
   if (!row.is_null(at::alarm_trace)) key_row.alarm_trace = keys::Value::make(row.text(at::alarm_trace));
   if (!row.is_null(at::calls)) key_row.calls = keys::Value::make(row.text(at::calls));
-  for (int i = 0; i < std::ssize(schema.parts); ++i)
-    if (row.number(at::first_summary + i) > 0) found.has_parts |= std::uint64_t{1} << i;
+  for (std::size_t i = 0; i < schema.parts.size(); ++i)
+    if (const std::int64_t summary = row.number(at::first_summary + static_cast<int>(i)); summary > 0) {
+      found.summaries.resize(schema.parts.size());
+      found.summaries[i] = summary;
+    }
   return found;
 }
 
@@ -57,9 +60,10 @@ Answer<std::vector<keys::Row>> SqlStore::load_parts(std::span<const std::string_
     WantedParts wanted;
     std::vector<keys::Row*> owners;
     for (std::size_t i = 0; i < found.size(); ++i) {
-      if ((found[i].has_parts >> feature & 1) == 0) continue;
+      if (found[i].summaries.empty() || found[i].summaries[feature] == 0) continue;
       wanted.keys.push_back(names[i]);
       wanted.versions.push_back(found[i].row.version);
+      wanted.summaries.push_back(found[i].summaries[feature]);
       owners.push_back(&found[i].row);
     }
     if (owners.empty()) continue;

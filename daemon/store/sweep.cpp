@@ -95,24 +95,28 @@ Answer<void> Sweep::sweep_state(Cursor& cursor, WallTime now) {
   const WallTime before = now - keys::tombstone_time;
   RowIdentifiers kept, removed;
   const Schema& schema = store_.schema_;
+  using enum Summary::Lasts;
   const auto classify_row = [&](const ResultRow& row) {
-    bool is_needed = row.number(2) != 0;
+    bool is_needed = row.number(2) != 0, may_be_needed = false;
     int column = 3;
     for (const PartTables* each : schema.parts) {
-      is_needed =
-          is_needed || (each->summary.is_expiry ? row.time(column) >= before : row.number(column) != 0);
+      const Summary::Lasts lasts = each->summary.lasts;
+      if (lasts == until_time ? row.time(column) >= before : row.number(column) != 0)
+        (lasts == while_stored ? may_be_needed : is_needed) = true;
       ++column;
     }
-    (is_needed ? kept : removed).push_back({std::string(row.text(1))});
+    // If the row may be needed, the DELETE finds out, and the UPDATE only matches a row that it has left.
+    if (!is_needed) removed.push_back({std::string(row.text(1))});
+    if (is_needed || may_be_needed) kept.push_back({std::string(row.text(1))});
   };
-  auto done = read_expired_page(
-      cursor, "SELECT expires, key, alarm" + schema.summary_columns + " FROM ringside_state", before,
-      classify_row);
+  std::string select = "SELECT expires, key, alarm", without_parts = "alarm = 0 AND ";
+  for (const PartTables* each : schema.parts) {
+    select.append(", ").append(each->summary.column);
+    without_parts += each->summary_sql() + (each->summary.lasts == until_time ? " < $2 AND " : " = 0 AND ");
+  }
+  auto done = read_expired_page(cursor, select + " FROM ringside_state", before, classify_row);
   if (!done) return done;
 
-  std::string without_parts = "alarm = 0 AND ";
-  for (const PartTables* each : schema.parts)
-    without_parts.append(each->summary.column).append(each->summary.is_expiry ? " < $2 AND " : " = 0 AND ");
   done = modify_expired_rows(cursor, {"DELETE FROM ringside_state", without_parts}, before, removed);
   if (!done && done.error().obstacle == keys::Obstacle::none) return done;
   // If the delete was rejected, for example by a foreign key, clear the values instead.

@@ -13,6 +13,13 @@ Bytes bytes_or_null(const keys::ValuePtr& value) {
   return value ? Bytes{value->bytes()} : Bytes{};
 }
 
+// The time before which a sweep needn't look at a row that has this part.
+WallTime end_of_part(const Summary& summary, std::int64_t number, WallTime now) {
+  if (summary.lasts == Summary::Lasts::until_zero) return WallTime::max();
+  if (summary.lasts == Summary::Lasts::until_time) return WallTime(Millis(number));
+  return std::chrono::ceil<std::chrono::hours>(now);  // rounded, so that most writes leave the index alone
+}
+
 }  // namespace
 
 void add_state_cells(const Schema& schema, const keys::Write& write, std::string_view encoded_key,
@@ -30,9 +37,7 @@ void add_state_cells(const Schema& schema, const keys::Write& write, std::string
     const std::int64_t summary = part != nullptr ? tables->summarise(*part) : 0;
     RINGSIDE_ASSERT(summary >= 0);
     cells.emplace_back(summary);
-    if (summary > 0)
-      needed_until =
-          std::max(needed_until, tables->summary.is_expiry ? WallTime(Millis(summary)) : WallTime::max());
+    if (summary > 0) needed_until = std::max(needed_until, end_of_part(tables->summary, summary, now));
   }
   // A row without a value must not expire before the key's parts do. Otherwise every sweep would read the row
   // without being able to delete it.

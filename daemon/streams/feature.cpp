@@ -49,6 +49,11 @@ constexpr worker::ResponseField response_fields[] = {
     {stream_field, may_name_stream, "it only applies to a 200 or 204 response to a GET or HEAD with a key"},
 };
 
+constexpr std::string_view usage =
+    R"(ANY  /v1/stream/{key}/{name}  a key's append-only log: PUT creates, POST appends, GET reads (?offset=-1&live=sse)
+GET  /v1/streams              list streams (?key=)
+)";
+
 std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup&) {
   return std::make_unique<Node>();
 }
@@ -59,6 +64,7 @@ const worker::Feature& feature() {
   static const worker::Feature declaration{.tables = tables(),
                                            .start = make_node,
                                            .endpoints = endpoints,
+                                           .usage = usage,
                                            .effects = effects(),
                                            .response_fields = response_fields,
                                            .response_fields_hint = " and Ringside-Stream",

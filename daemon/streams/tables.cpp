@@ -195,7 +195,7 @@ class StreamTables final : public store::PartTables {
   StreamTables()
       : PartTables({.part = type_tag<Streams>,
                     .contents = "streams",
-                    .summary = {.column = "streams_until", .is_expiry = true},
+                    .summary = {.column = "streams_until", .lasts = store::Summary::Lasts::until_time},
                     .tables = {&stream_table, &chunk_table},
                     .has_own_erasure = true}) {}
 

@@ -54,7 +54,8 @@ api::Response ApiRequest::answer(const Context& context, const WaitState& wait_s
                    .stats = wait_state.stats,
                    .logs_full = logs >= limits::log_streams,
                    .recent_log = obs::recent_log,
-                   .served_by = served_by},
+                   .served_by = served_by,
+                   .feature_usage = context.declarations->usage},
                   request);
   if (answer.full == api::Later::poll) context.metrics.full_long_polls.add();
   if (answer.full == api::Later::stream) context.metrics.full_event_streams.add();

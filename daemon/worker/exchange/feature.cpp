@@ -3,7 +3,9 @@
 namespace ringside::worker {
 
 void Declarations::add(const Feature& feature) {
+  tables.push_back(&feature.tables);
   endpoints.add(feature.endpoints);
+  usage += feature.usage;
   for (const EffectType& each : feature.effects) effects.push_back(&each);
   for (const ResponseField& each : feature.response_fields) response_fields.push_back(&each);
   response_fields_hint += feature.response_fields_hint;

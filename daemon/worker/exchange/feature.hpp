@@ -59,6 +59,7 @@ struct Feature {
   const store::PartTables& tables;                    // the feature's tables in the store
   std::unique_ptr<FeatureNode> (*start)(NodeSetup&);  // creates the feature's state in this member
   std::span<const Endpoint> endpoints{};
+  std::string_view usage{};  // the lines that describe the endpoints on the API's front page
   std::span<const EffectType> effects{};
   std::span<const ResponseField> response_fields{};
   // Continues the sentence that tells the app's developer which Ringside-* headers a response can set.
@@ -173,7 +174,9 @@ class FeatureWorker {
 struct Declarations {
   void add(const Feature&);
 
+  std::vector<const store::PartTables*> tables;
   Endpoints endpoints;
+  std::string usage;
   std::vector<const api::EffectSyntax*> effects;  // each is an EffectType
   std::vector<const ResponseField*> response_fields;
   std::string response_fields_hint;

@@ -85,6 +85,7 @@ class TurnValue {
       change->delivered = turn_.request().delivery;
     else if (turn_.request().delivery)
       change->response = keys::receipt_of(turn_.request().delivery, context_.key_service->now().wall);
+    change->preconditions = transaction_.take_preconditions();
     change->callers = request_.metadata.callers;
     change->span = timing_.span();
     if (!change->operations.empty())

@@ -99,10 +99,17 @@ class StateApiStage final : public Stage {
     return Next::stop;
   }
 
+  // Called when routing gives up, and may rewrite the error.
+  void on_failure(forward::Failure why, api::Problem& problem) override {
+    if (why == forward::Failure::no_answer && call_ != nullptr && forwarding_.routing().local())
+      call_->explain_timeout(problem);
+  }
+
   // Called when the request has ended.
   void on_end() override {
     resume_timer_.cancel();
     scope_ = {};
+    call_ = nullptr;
     if (assigned_call_id_) context_.access_guards->call_slots().release(std::exchange(assigned_call_id_, {}));
   }
 
@@ -128,7 +135,8 @@ class StateApiStage final : public Stage {
     if (found == call_handlers_.end()) found = call_handlers_.emplace(found, make, make(exchange_));
     scope_.span = timing_.span();
     scope_.result = &history_result_;
-    found->second->serve(scope_);
+    call_ = found->second.get();
+    call_->serve(scope_);
   }
 
   // A change takes no turn. It waits for its body, and then for the store.
@@ -173,6 +181,7 @@ class StateApiStage final : public Stage {
   std::string turn_key_;              // storage for scope_.key
   // Each kind of call is created on first use, because thousands of exchanges may only ever be waiting polls.
   std::vector<std::pair<decltype(Endpoint::make_call), std::unique_ptr<KeyCall>>> call_handlers_;
+  KeyCall* call_ = nullptr;  // the one that has served this request; null: none yet
   net::Timer resume_timer_;
 };
 

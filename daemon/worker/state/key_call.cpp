@@ -107,6 +107,20 @@ void KeyCall::reply_text(int status, std::string body, std::string_view type) {
   reply(std::move(head), std::move(body));
 }
 
+// The data and its type may come from the app's users. A browser must neither run it with the API's origin, nor
+// let another site load it as a script or an image.
+void KeyCall::reply_stored_data(std::string bytes, std::string_view type, std::vector<http::Field> fields) {
+  http::ResponseHead head;
+  head.status = 200;
+  head.fields = std::move(fields);
+  head.fields.push_back(
+      {"Content-Type", type.empty() ? "application/octet-stream" : type, http::Name::content_type});
+  head.fields.push_back({"Content-Security-Policy", "sandbox"});
+  head.fields.push_back({"X-Content-Type-Options", "nosniff"});
+  head.fields.push_back({"Cross-Origin-Resource-Policy", "same-origin"});
+  reply(std::move(head), std::move(bytes));
+}
+
 void KeyCall::more_reply() {
   while (is_active() && is_replying_ && reply_bytes_sent_ < reply_body_.size()) {
     const std::size_t count = std::min(exchange()->reply_room(), reply_body_.size() - reply_bytes_sent_);

@@ -36,6 +36,9 @@ class KeyCall : public Upstream {
   void serve(const CallScope& = {});  // serves the exchange's current attempt
   [[nodiscard]] bool is_active() const { return exchange() != nullptr; }
 
+  // Called when the request has timed out, to say what the call was waiting for.
+  virtual void explain_timeout(api::Problem&) const {}
+
   // The Upstream interface. The request never leaves this process, so nothing is queued and it counts as
   // sent.
   [[nodiscard]] std::size_t body_backlog() const override { return 0; }
@@ -56,6 +59,8 @@ class KeyCall : public Upstream {
   // Sends the response and ends the call. `head` must be complete except for the framing.
   void reply(http::ResponseHead head, std::string body, http::Trailers = {});
   void reply_text(int status, std::string body = {}, std::string_view type = "application/json");
+  // Responds with data that the app has stored, with the media type `type`, and these further headers.
+  void reply_stored_data(std::string bytes, std::string_view type, std::vector<http::Field> = {});
   void refuse(api::Problem);  // ends the call with this error, or reroutes it if the key has moved
   void respond(Result<api::Response, api::Problem>);  // calls reply() or refuse()
   // Responds with JSON that is read from the store. `query_store` gets the store::Store of server 0, and

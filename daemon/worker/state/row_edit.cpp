@@ -15,7 +15,8 @@ void RowEdit::start(std::string_view key, Kind kind, Edit edit, std::function<vo
   on_end_ = std::move(on_end);
   options_ = options;
   earlier_result_.reset();
-  may_be_stored_ = false;
+  may_be_stored_ = is_queued_ = false;
+  arrived_ = options.takes_turn ? Clock::now() : Instant();
   options.turn != 0 ? end(edit_turn(context_, options.turn, edit_, options.repeat)) : acquire_row(false);
 }
 
@@ -23,16 +24,22 @@ void RowEdit::acquire_row(bool reread) {
   is_reread_ = reread;
   handoff_ = handoff_test_ ? handoff_test_() : Handoff::no;
   keys::StateSnapshot snapshot;
-  const keys::Access access{.takes_turn = false,
+  const keys::Access access{.takes_turn = options_.takes_turn,
                             .reads_only = kind_ == Kind::read,
+                            .callers = options_.callers,
                             .repeat = options_.repeat,
+                            .is_exclusive = options_.takes_turn,
                             .is_handoff = handoff_ != Handoff::no,
-                            .awaits_release = handoff_ == Handoff::only_reads && kind_ == Kind::change};
+                            .awaits_release = handoff_ == Handoff::only_reads && kind_ == Kind::change,
+                            .arrived = arrived_};
   switch (guard_.acquire(key_, access, reread || !options_.trusts_cache, snapshot)) {
     case keys::Begun::runs: return on_granted(std::move(snapshot));
     case keys::Begun::waits: is_queued_ = true; return;
     case keys::Begun::moved: return on_moved();
     case keys::Begun::queue_full:
+      context_.metrics.full_key.add();
+      return fail({api::Code::key_queue_full,
+                   "too many requests are waiting for the key's turn (forward.queue_per_key)"});
     case keys::Begun::store_unavailable: return on_store_unavailable();
   }
 }

@@ -1,4 +1,4 @@
-// Reads or changes a key's row on behalf of this node, and retries after a concurrent change. An edit takes
+// Reads or changes a key's row on behalf of this node, and retries after a concurrent change. By default an edit takes
 // no turn, because the app may request an edit while it already holds the key's turn. Requires state.store.
 //
 // A row is everything that is stored for one key. A turn is the exclusive right to handle a request for a
@@ -28,6 +28,10 @@ class RowEdit final : keys::AccessGuard::Listener {
     std::uint64_t turn = 0;
     keys::OwnCallId call{};    // of all edits with this id, at most one changes the key
     bool trusts_cache = true;  // false: another member may serve the key, even if this node owns its hash
+    // The edit waits until no request has the key's turn, other than one of `callers` (Access::callers), which
+    // must stay valid until the edit ends.
+    bool takes_turn = false;
+    std::string_view callers{};
   };
   // The edit function may be called several times, for example after a concurrent change. Only its last
   // result is used.
@@ -49,6 +53,7 @@ class RowEdit final : keys::AccessGuard::Listener {
   // Stops the edit. If its change has already been applied to the row in memory, it may still be written to
   // the store.
   void cancel() { guard_.release(); }
+  [[nodiscard]] bool is_queued() const { return is_queued_; }  // waiting for the row or the turn
   // Valid after the edit has ended. If an earlier attempt with the same Options::call has already made the
   // change, this is its result, and it overrides whatever the Edit function found.
   [[nodiscard]] const std::optional<keys::CallResult>& earlier() const { return earlier_result_; }
@@ -69,6 +74,7 @@ class RowEdit final : keys::AccessGuard::Listener {
   std::function<Handoff()> handoff_test_;
   Handoff handoff_ = Handoff::no;  // the result of handoff_test_ in the latest run
   std::string key_;
+  Instant arrived_{};  // decides the place in the turn queue
   Edit edit_;
   std::function<void(const End&)> on_end_;
   Kind kind_ = Kind::read;

@@ -32,6 +32,7 @@ bool matches_etag(std::string_view list, const keys::StateSnapshot& snapshot) {
 }
 
 constexpr std::string_view state_path = "/v1/state", alarms_path = "/v1/alarms";
+constexpr std::string_view repeat_erasure = "Repeat the call, which continues where this one stopped.";
 
 constexpr Endpoint state_endpoints[] = {
     {.path = state_path,
@@ -77,6 +78,7 @@ Result<StateCall::Method, api::Problem> StateCall::method_of(const http::Request
 
 void StateCall::start(const IncomingRequest& request, bool end) {
   precondition_failed_ = is_unchecked_ = false;
+  erased_.reset();
   key_ = request.key;
   call_chain_ = request.metadata.callers;
   span_ = scope_.span;
@@ -158,7 +160,8 @@ void StateCall::start_row_edit() {
       [this](const RowEdit::End& end) {
         const keys::StateSnapshot snapshot = std::exchange(snapshot_, {});
         if (!end) return refuse(end.error());
-        if (const auto earlier = row_edit_.earlier()) return reply_changed({earlier->first}, earlier->second);
+        if (const auto earlier = row_edit_.earlier())
+          return finish_change(nullptr, {earlier->first}, earlier->second);
         reply_with_result(snapshot, *end);
       },
       {.turn = is_write() ? transaction_id_ : 0, .call = call_id()});
@@ -201,6 +204,31 @@ std::optional<keys::Change> StateCall::make_change(const keys::StateSnapshot& sn
   return change;
 }
 
+// An erasure has taken effect by now, but may only report success once the key's data has left the store.
+void StateCall::finish_change(const keys::Parts* before, Version version, std::int64_t undelivered) {
+  const auto needs_purge = [before](const store::PartTables* tables) {
+    return tables->needs_purge && (before == nullptr || before->find(tables->part) != nullptr);
+  };
+  if (method_ != Method::erase || std::ranges::none_of(context_.declarations->tables, needs_purge))
+    return reply_changed(version, undelivered);
+  erased_ = {version, undelivered};
+  if (!purge_)
+    purge_ = std::make_unique<Purge>(context_, [this](const Result<void, api::Problem>& purged) {
+      if (purged) return reply_changed(erased_->first, erased_->second);
+      refuse({.code = Code::state_unconfirmed,
+              .detail = "the key is erased, but the store has yet to remove some of its rows: " +
+                        purged.error().detail,
+              .remedy = repeat_erasure});
+    });
+  purge_->start(key_);
+}
+
+void StateCall::explain_timeout(api::Problem& problem) const {
+  if (!erased_) return;
+  problem.detail = "the key is erased, but the store has yet to remove some of its rows";
+  problem.remedy = repeat_erasure;
+}
+
 // --- the response
 
 void StateCall::reply_changed(Version version, std::int64_t undelivered) {
@@ -218,7 +246,7 @@ void StateCall::reply_with_result(const keys::StateSnapshot& snapshot, Version v
     return reply_with(202, {}, {}, method_ == Method::put ? version : Version());
   if (is_write()) {
     scope_.result->has_changed = method_ == Method::put || snapshot.value != nullptr;
-    return reply_changed(version, snapshot.parts.undelivered());
+    return finish_change(&snapshot.parts, version, snapshot.parts.undelivered());
   }
   if (snapshot.value == nullptr)
     return refuse(
@@ -228,9 +256,7 @@ void StateCall::reply_with_result(const keys::StateSnapshot& snapshot, Version v
                                    [this](keys::Table& table) { table.note_read_by_api(key_, call_chain_); });
   if (!if_none_match_.empty() && matches_etag(if_none_match_, snapshot))
     return reply_with(304, {}, {}, version);
-  const std::string_view type = snapshot.value->type();
-  reply_with(200, std::string(snapshot.value->bytes()), type.empty() ? "application/octet-stream" : type,
-             version);
+  reply_with(200, std::string(snapshot.value->bytes()), snapshot.value->type(), version);
 }
 
 void StateCall::reply_with(int status, std::string body, std::string_view type, Version version) {
@@ -239,20 +265,14 @@ void StateCall::reply_with(int status, std::string body, std::string_view type, 
   head.status = status;
   if (version.number != 0) head.fields.push_back({"ETag", etag_, http::Name::etag});
   if (is_unchecked_) head.fields.push_back({"Ringside-State-Unchecked", "1", http::Name::ringside});
-  if (status == 200) {
-    head.fields.push_back({"Content-Type", type, http::Name::content_type});
-    // A value and its type may come from the app's users. A browser must neither run it with the API's
-    // origin, nor let another site load it as a script or an image.
-    head.fields.push_back({"Content-Security-Policy", "sandbox"});
-    head.fields.push_back({"X-Content-Type-Options", "nosniff"});
-    head.fields.push_back({"Cross-Origin-Resource-Policy", "same-origin"});
-  }
+  if (status == 200) return reply_stored_data(std::move(body), type, std::move(head.fields));
   KeyCall::reply(std::move(head), std::move(body));
 }
 
 void StateCall::cancel() {
   snapshot_ = {};
   query_.cancel();
+  if (purge_) purge_->cancel();
   row_edit_.cancel();
 }
 

@@ -11,6 +11,7 @@
 
 #include "daemon/api/query.hpp"
 #include "daemon/worker/state/key_call.hpp"
+#include "daemon/worker/state/purge.hpp"
 #include "daemon/worker/state/row_edit.hpp"
 
 namespace ringside::worker {
@@ -25,6 +26,7 @@ class StateCall final : public KeyCall {
   void send_body(std::string_view) override;      // checks the size of the body so far
   void send_end(const http::Trailers&) override;  // runs the call, now that its body is complete
   void cancel() override;
+  void explain_timeout(api::Problem&) const override;
 
  private:
   enum class Method : std::uint8_t { get, head, put, remove, erase };
@@ -42,6 +44,8 @@ class StateCall final : public KeyCall {
   // `undelivered` is the number of the key's outgoing messages that were still pending, which an erasure
   // reports.
   void reply_changed(keys::Version, std::int64_t undelivered);
+  // Call when a change is stored. `before` holds the parts that the key had, and is null if they are unknown.
+  void finish_change(const keys::Parts* before, keys::Version, std::int64_t undelivered);
   void reply_with_result(const keys::StateSnapshot&, keys::Version);
   void reply_with(int status, std::string body, std::string_view type, keys::Version);
   void reply_with_list(std::string_view target);
@@ -57,6 +61,9 @@ class StateCall final : public KeyCall {
   // The value came from a possibly stale cache, because the store is unavailable.
   bool is_unchecked_ = false;
   RowEdit row_edit_;
+  // The result of an erasure that is stored, while its rows are being removed.
+  std::optional<std::pair<keys::Version, std::int64_t>> erased_;
+  std::unique_ptr<Purge> purge_;  // null until an erasure needs it
 };
 
 [[nodiscard]] std::span<const Endpoint> core_endpoints();

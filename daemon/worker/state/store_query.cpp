@@ -4,7 +4,7 @@
 
 namespace ringside::worker {
 
-void StoreQuery::start(std::string_view key,
+void StoreQuery::start(std::string_view key, keys::QueryKind kind,
                        std::function<store::Answer<void>(store::Store&, std::any&)> read_store,
                        std::function<void(std::any&)> on_value) {
   cancel_token_ = std::make_shared<bool>();
@@ -18,7 +18,7 @@ void StoreQuery::start(std::string_view key,
           outcome ? on_value(*value) : on_failure_({api::Code::store_unreachable, outcome.error().text});
         });
       },
-      key);
+      key, kind);
 }
 
 }  // namespace ringside::worker

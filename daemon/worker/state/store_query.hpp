@@ -17,10 +17,11 @@ class StoreQuery {
   // `read_store` may outlive this object. On success, `on_result` gets the value that `read_store` returned.
   // Calling run() again cancels the earlier query.
   template <class Read>
-  void run(std::string_view key, Read read_store, auto on_result) {
+  void run(std::string_view key, Read read_store, auto on_result,
+           keys::QueryKind kind = keys::QueryKind::background) {
     using Value = typename std::invoke_result_t<Read, store::Store&>::value_type;
     start(
-        key,
+        key, kind,
         [read_store = std::move(read_store)](store::Store& store, std::any& value) -> store::Answer<void> {
           auto found = read_store(store);
           if (!found) return std::move(found).error();
@@ -36,7 +37,8 @@ class StoreQuery {
  private:
   // The value's type is erased, because compiling the round trip between the threads for each type slows down the
   // build noticeably.
-  void start(std::string_view key, std::function<store::Answer<void>(store::Store&, std::any&)> read_store,
+  void start(std::string_view key, keys::QueryKind,
+             std::function<store::Answer<void>(store::Store&, std::any&)> read_store,
              std::function<void(std::any&)> on_value);
 
   Context& context_;
