@@ -1,7 +1,9 @@
 #include "daemon/app/features.hpp"
 
+#include "daemon/items/feature.hpp"
 #include "daemon/messages/feature.hpp"
 #include "daemon/sockets/feature.hpp"
+#include "daemon/steps/feature.hpp"
 #include "daemon/streams/feature.hpp"
 
 namespace ringside::app {
@@ -9,9 +11,7 @@ namespace ringside::app {
 // A feature may only depend on those above it.
 std::span<const worker::Feature* const> features() {
   static const std::vector<const worker::Feature*> all{
-      &messages::feature(),
-      &streams::feature(),
-      &sockets::feature(),
+      &messages::feature(), &streams::feature(), &sockets::feature(), &items::feature(), &steps::feature(),
   };
   return all;
 }

@@ -61,8 +61,9 @@ struct WorkerMetrics {
   Counter alarms_sent, alarms_failed;  // alarms that the app accepted, and deliveries that failed
   Counter messages_delivered, messages_failed, messages_dead;  // delivery attempts, by result
   Counter stream_appends, stream_appended_bytes;               // counted by the key's owner
-  Gauge stream_readers;                                        // readers connected to this worker
-  Counter stream_readers_slow;                                 // disconnected for not reading
+  Counter item_changes, item_reads, steps;
+  Gauge stream_readers;               // readers connected to this worker
+  Counter stream_readers_slow;        // disconnected for not reading
   Gauge sockets_open, sockets_bytes;  // this worker's sockets, and their buffered input and output
   Counter sockets_refused, socket_messages_in, socket_messages_out, socket_outputs_lost;
   // Closed sockets, by cause. `leaving`: this member is shutting down. `unlisted`: the socket's key no longer

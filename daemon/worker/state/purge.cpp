@@ -14,7 +14,6 @@ void Purge::start(std::string key) {
 }
 
 void Purge::cancel() {
-  key_.clear();
   query_.cancel();
   pause_.cancel();
 }
@@ -30,7 +29,6 @@ void Purge::step() {
 }
 
 void Purge::end(Result<void, api::Problem> result) {
-  cancel();
   on_end_(std::move(result));
 }
 

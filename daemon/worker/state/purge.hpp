@@ -15,7 +15,6 @@ class Purge {
 
   void start(std::string key);
   void cancel();  // the store's periodic cleanup removes the remaining rows
-  [[nodiscard]] bool is_active() const { return !key_.empty(); }
 
  private:
   void step();

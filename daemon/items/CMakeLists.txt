@@ -1,0 +1,1 @@
+ringside_library(ringside_items LINK ringside_worker ringside_cli)

@@ -1,0 +1,47 @@
+// Serves /v1/items/{key}. A turn is the time during which the app handles one request for a key, and a call that
+// the app makes meanwhile joins the turn's transaction.
+#pragma once
+
+#include "daemon/items/model/scan.hpp"
+#include "daemon/worker/state/key_call.hpp"
+
+namespace ringside::items {
+
+// A GET or HEAD. Outside a turn it only reads the store, which has every change that anybody has been told about,
+// so any member can serve it. In a turn it also sees the changes that are still on their way to the store.
+class ReadCall final : public worker::KeyCall {
+ public:
+  explicit ReadCall(worker::HttpExchange& owner) : KeyCall(owner) {}
+
+ private:
+  void start(const worker::IncomingRequest&, bool end) override;
+  void cancel() override;
+
+  // Returns false if the call belongs to no open turn. Otherwise sets `turn_items_`, and fills the overlay.
+  [[nodiscard]] bool join_turn(Overlay&);
+  void fetch_next();
+  void on_rows(Fetched);
+  void finish();
+
+  std::optional<Scan> scan_;
+  ItemsPtr turn_items_;  // the items with which the turn began; null outside a turn
+};
+
+// A PUT, DELETE or POST. Outside a turn it waits for the key's turn, so that no handler sees the items change.
+class ChangeCall final : public worker::KeyCall {
+ public:
+  explicit ChangeCall(worker::HttpExchange& owner) : KeyCall(owner), row_edit_(context_, handoff_test()) {}
+
+ private:
+  void start(const worker::IncomingRequest&, bool end) override;
+  void send_body(std::string_view) override;
+  void send_end(const http::Trailers&) override;
+  void cancel() override;
+  void explain_timeout(api::Problem&) const override;
+
+  keys::Operations changes_;
+  bool is_complete_ = false;  // the body has arrived
+  worker::RowEdit row_edit_;
+};
+
+}  // namespace ringside::items

@@ -1,0 +1,27 @@
+// The limits of items. Sizes are in bytes.
+#pragma once
+
+#include <cstddef>
+
+namespace ringside::limits {
+
+inline constexpr std::size_t item_name_bytes = 1024;
+inline constexpr std::size_t item_type_bytes = 256;  // the media type
+inline constexpr std::size_t item_bytes = 1 << 20;   // the content
+
+// The most changes in one turn or one call, and their total size.
+inline constexpr std::size_t turn_item_changes = 10'000, turn_item_bytes = 16 << 20;
+inline constexpr std::size_t item_batch_bytes = 24 << 20;  // the body of a POST, with room for base64
+
+inline constexpr std::size_t item_page = 1000, item_page_default = 100;  // items on a page
+inline constexpr std::size_t item_page_bytes = 4 << 20;  // a page ends with the item that exceeds this
+inline constexpr std::size_t item_names = 100, item_names_bytes = 16 << 20;  // a read by name, and its result
+
+// The most rows that one statement reads or purges, because the requests of other keys may be waiting for it.
+inline constexpr std::size_t item_statement_rows = 4000;
+// The most rows that a commit deletes for its ranges. It marks the rest as deleted.
+inline constexpr std::size_t item_commit_deletes = 1000;
+inline constexpr std::size_t item_delete_bytes = 8 << 20;  // the most content that either of them deletes
+inline constexpr std::size_t item_purges = 64;             // the most keys in a worker's queue of purges
+
+}  // namespace ringside::limits

@@ -1,0 +1,1 @@
+ringside_library(ringside_steps LINK ringside_worker ringside_messages)

@@ -1,0 +1,33 @@
+// Serves /v1/steps/{key}/{id}/{name}, by which a job's handler records and looks up the results of its steps.
+//
+// A PUT is committed on its own, because it must survive when the job's attempt fails. It only responds once the
+// result is in the store, so a GET needs nothing but the store.
+#pragma once
+
+#include "daemon/steps/model/steps.hpp"
+#include "daemon/worker/state/key_call.hpp"
+
+namespace ringside::steps {
+
+inline constexpr std::string_view steps_path = "/v1/steps";
+
+class StepCall final : public worker::KeyCall {
+ public:
+  explicit StepCall(worker::HttpExchange& owner) : KeyCall(owner), row_edit_(context_, handoff_test()) {}
+
+ private:
+  void start(const worker::IncomingRequest&, bool end) override;
+  void send_body(std::string_view) override;
+  void send_end(const http::Trailers&) override;
+  void cancel() override;
+
+  void look_up();
+  void record();
+
+  Step step_;
+  bool awaits_body_ = false;
+  bool is_full_ = false;  // the job has reached limits::job_steps
+  worker::RowEdit row_edit_;
+};
+
+}  // namespace ringside::steps

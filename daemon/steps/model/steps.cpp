@@ -1,0 +1,63 @@
+#include "daemon/steps/model/steps.hpp"
+
+#include <algorithm>
+
+namespace ringside::steps {
+namespace {
+
+constexpr std::size_t count_bytes = 64;  // roughly a node of Steps::counts
+
+// The id of the job that this commit completes; zero: none. A job that the key has sent to itself is removed in
+// the same commit, and any other leaves a stored response.
+keys::RepeatId completed_job(const keys::Commit& commit) {
+  if (commit.change.delivered) return commit.change.delivered;
+  return commit.request.is_delivery && commit.change.response ? commit.request.repeat : keys::RepeatId();
+}
+
+}  // namespace
+
+std::size_t Steps::cached_bytes() const {
+  std::size_t bytes = sizeof(*this) + counts.size() * count_bytes;
+  for (const auto& [version, time, step] : unstored)
+    bytes += sizeof(Unstored) + step.name.size() + (step.result ? step.result->bytes().size() : 0);
+  return bytes;
+}
+
+keys::PartPtr Steps::trimmed(const keys::Parts&, keys::Version confirmed) const {
+  if (unstored.empty() || unstored.front().version > confirmed) return this;
+  boost::intrusive_ptr<Steps> rest(new Steps(*this));
+  std::erase_if(rest->unstored, [confirmed](const Unstored& each) { return each.version <= confirmed; });
+  return rest->has_steps() || !rest->unstored.empty() ? rest : nullptr;
+}
+
+bool has_room(const keys::Parts& parts, keys::RepeatId job) {
+  const StepsPtr steps = parts.get<Steps>();
+  return !steps || !steps->counts.contains(job) || steps->counts.at(job) < limits::job_steps;
+}
+
+bool StepsType::apply(keys::Draft& draft) const {
+  if (draft.commit == nullptr) return true;
+  const auto recorded = draft.operations.of<Step>();
+  const StepsPtr before = draft.parts.get<Steps>();
+  const keys::RepeatId completed = before ? completed_job(*draft.commit) : keys::RepeatId();
+  const bool deletes = completed && (before->has_uncounted_jobs || before->counts.contains(completed));
+  if (recorded.empty() && !deletes) return true;
+
+  boost::intrusive_ptr<Steps> after(before ? new Steps(*before) : new Steps);
+  for (const Step& step : recorded) {
+    if (after->counts.size() >= limits::counted_jobs && !after->counts.contains(step.job)) {
+      after->counts.erase(after->counts.begin());  // ids begin with a time, so this is the oldest job
+      after->has_uncounted_jobs = true;
+    }
+    ++after->counts[step.job];
+    after->unstored.push_back({draft.version, draft.now, step});
+  }
+  if (deletes) {
+    after->counts.erase(completed);
+    after->unstored.push_back({draft.version, draft.now, {completed, {}, nullptr}});
+  }
+  draft.set(StepsPtr(after));
+  return true;
+}
+
+}  // namespace ringside::steps
