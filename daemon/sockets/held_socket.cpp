@@ -369,7 +369,8 @@ void HeldSocket::follow_stream(const Result<streams::StreamRead, api::Problem>& 
   if (!read) {
     const api::CodeRow& error = api::row(read.error().code);
     const std::string name(error.name);
-    if (worker::is_transient(error.status, error.code))
+    // Here app_error means a malformed Ringside-Stream, which reconnecting won't fix.
+    if (error.code != api::Code::app_error && worker::is_transient(error.status, error.code))
       return end({Cause::overloaded, websocket::try_again_later, name});
     return error.status >= 500 ? end({Cause::failed, websocket::internal_error, name})
                                : end({Cause::invalid, websocket::policy_violation, name});

@@ -148,6 +148,7 @@ void PageCall::start(const worker::IncomingRequest& call, bool) {
   name_ = std::move(*name);
   offset_ = std::move(wanted->offset);
   last_count_ = wanted->last;
+  before_ = wanted->before;
   missed_position_.reset();
   const auto query = worker::query_of(call.http().target);
   empty_type_ = query ? query->get("empty").value_or("") : "";
@@ -176,16 +177,18 @@ void PageCall::read_row(worker::RowEdit::Kind kind) {
 void PageCall::on_row(worker::RowEdit::Kind kind) {
   StreamPtr stream = std::move(stream_);
   if (is_row_unverified_) return end_with(worker::store_unavailable(context_, request().key));
-  if (!stream && !empty_type_.empty() && parse_offset(offset_).value_or(StreamOffset()).id == 0)
+  const auto named = before_ ? before_ : parse_offset(offset_);
+  if (!stream && !empty_type_.empty() && named.value_or(StreamOffset()).id == 0)
     stream = std::make_shared<const Stream>(Stream{.type = empty_type_});
   const WallTime now = context_.key_service->now().wall;
-  const auto from = position_in(stream, offset_, now);
+  const auto from = before_ ? position_of(stream, *before_) : position_in(stream, offset_, now);
   // An error ends the reader, so it must not be based on a stale row. Kind::change rereads the row from the
   // store.
   if (!from)
     return kind == worker::RowEdit::Kind::read ? read_row(worker::RowEdit::Kind::change)
                                                : end_with(from.error());
-  if (last_count_) return find_start_of_last(stream, {*stream, *last_count_, now});
+  if (last_count_)
+    return find_start_of_last(stream, {*stream, *last_count_, before_ ? *from : stream->length, now});
   const bool is_idle = *from == stream->length && !stream->is_closed;
   if (is_idle && has_changed_) return read_row(worker::RowEdit::Kind::read);
   if (!is_idle || !watch_.is_active()) return send_page(stream, *from);
@@ -221,8 +224,11 @@ void PageCall::find_start_of_last(const StreamPtr& stream, BackwardSearch last) 
 }
 
 void PageCall::send_page(const StreamPtr& stream, std::int64_t from) {
-  const auto send = [this, stream, from](Chunks chunks) { end_with(page_response(*stream, chunks, from)); };
-  from < stream->memory_start() ? read_chunks(stream, from, send) : send(stream->chunks);
+  const auto until = before_ ? std::optional(before_->position) : std::nullopt;
+  const auto send = [this, stream, from, until](Chunks chunks) {
+    end_with(page_response(*stream, chunks, from, until));
+  };
+  from < stream->memory_start() && from != until ? read_chunks(stream, from, send) : send(stream->chunks);
 }
 
 // Retention may delete the chunks in the meantime. The read then starts over, and if it named no offset, it

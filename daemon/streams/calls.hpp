@@ -72,6 +72,7 @@ class PageCall final : public worker::KeyCall, keys::AccessGuard::Listener {
   std::string name_, offset_;               // the stream, and where to start reading it
   std::string empty_type_;                  // if set, a missing stream is read as an empty one of this type
   std::optional<std::int64_t> last_count_;  // start this many messages or bytes before the end
+  std::optional<StreamOffset> before_;      // where the page ends, and what `last_count_` counts back from
   std::optional<std::int64_t> missed_position_;  // the last position for which the store had no chunks
   StreamPtr stream_;                             // the stream as seen by the read in progress
   bool is_row_unverified_ = false;               // the row may be stale, because the store is unavailable

@@ -82,9 +82,10 @@ void StreamReader::drained() {
   const auto page = std::move(page_);
   progressed_at_ = Clock::now();
   std::string().swap(encoded_page_);
+  const bool tells_start = read_.last.has_value();  // only for the first page
   if (read_.mode == Mode::events && read_.frames == Frames::none)
-    send_to_client(control_event(*page, read_.cursor));
-  if (read_.frames == Frames::with_control) send_to_client(control_frame(*page));
+    send_to_client(control_event(*page, read_.cursor, tells_start));
+  if (read_.frames == Frames::with_control) send_to_client(control_frame(*page, tells_start));
   const bool is_at_tail = tail_position_ && page->end() >= *tail_position_;
   if (read_.mode == Mode::events ? page->is_last() || is_at_tail || context_.draining
                                  : page->end() >= *response_end_)
@@ -246,7 +247,9 @@ void PageFetch::on_timer() {
 
 void StreamReaders::fetch(StreamReader& reader, std::string_view offset, bool is_first) {
   std::string target = std::string(stream_prefix) + http::percent_encode(reader.read_.key) + "/" +
-                       http::percent_encode(reader.read_.name) + "?offset=" + std::string(offset);
+                       http::percent_encode(reader.read_.name);
+  target += is_first && reader.read_.before ? "?before=" + to_string(*reader.read_.before)
+                                            : "?offset=" + std::string(offset);
   if (is_first && reader.read_.last) target += "&last=" + std::to_string(*reader.read_.last);
   if (!reader.read_.empty_type.empty()) target += "&empty=" + http::percent_encode(reader.read_.empty_type);
   if (const auto shared = is_first ? fetches_.end() : fetches_.find(target); shared != fetches_.end())

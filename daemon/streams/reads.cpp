@@ -2,6 +2,7 @@
 
 #include "daemon/streams/reader.hpp"
 #include "daemon/worker/exchange/own_response.hpp"
+#include "daemon/worker/stages/report.hpp"
 #include "daemon/worker/state/key_call.hpp"
 #include "proto/http/syntax.hpp"
 
@@ -12,18 +13,19 @@ namespace {
 // Browsers hide these headers from cross-origin pages unless they are listed. A `*` would not work for
 // requests with credentials.
 constexpr std::string_view exposed_fields =
-    "Stream-Next-Offset, Stream-Up-To-Date, Stream-Closed, Stream-Cursor, Stream-TTL, Stream-Expires-At, "
+    "Stream-Next-Offset, Stream-Start-Offset, Stream-Up-To-Date, Stream-Closed, Stream-Cursor, Stream-TTL, "
+    "Stream-Expires-At, "
     "Stream-SSE-Data-Encoding, ETag";
 
 Result<StreamRead, api::Problem> parse_read_request(worker::HttpExchange& exchange,
-                                                    std::string_view encoded_name) {
+                                                    const NamedStream& named) {
   const worker::Context& context = exchange.context();
   const worker::IncomingRequest& request = exchange.request();
   if (context.metrics.stream_readers.value() >= limits::stream_readers)
     return api::Problem{api::Code::overloaded, "this worker has too many stream readers"};
   if (context.store == nullptr) return worker::no_store();
-  const auto name = stream_name(request.key, encoded_name);
-  auto read = name ? parse_stream_read(request.http()) : name.error();
+  const auto name = stream_name(request.key, named.name);
+  auto read = name ? parse_stream_read(request.http(), named) : name.error();
   if (!read) return read;
   std::tie(read->key, read->name) = std::tie(request.key, *name);
   read->timeout = request.has_caller_timeout() ? request.metadata.timeout : limits::stream_retry_time;
@@ -51,7 +53,8 @@ void hand_over_read(worker::HttpExchange& exchange, Result<StreamRead, api::Prob
 }  // namespace
 
 void serve_read(worker::HttpExchange& exchange) {
-  hand_over_read(exchange, parse_read_request(exchange, stream_path(exchange.request().http().target).name));
+  hand_over_read(exchange,
+                 parse_read_request(exchange, {.name = stream_path(exchange.request().http().target).name}));
 }
 
 // A response that accepts a connection may have any success status.
@@ -65,14 +68,22 @@ std::optional<std::string_view> named_stream(const worker::Response& response) {
 }
 
 Result<StreamRead, api::Problem> read_named_by_app(worker::HttpExchange& exchange, std::string_view field) {
-  const std::string_view name = http::trim(take_until(field, ';'));
-  std::string_view type = http::trim(field);
-  if (!type.empty() &&
-      (!take_prefix(type, "type=") || type.empty() || type.size() > limits::stream_field_bytes))
-    return api::Problem{api::Code::app_error,
-                        "Ringside-Stream in the app's response must be NAME, or NAME; type=TYPE"};
-  auto read = parse_read_request(exchange, name);
-  if (read) read->empty_type = type.empty() ? "application/json" : type;
+  const auto named = parse_named_stream(field);
+  if (!named) {
+    // The client of a socket only gets a close code, so the cause must be in the log.
+    worker::warn_about_header(exchange, stream_field, named.error());
+    return api::Problem{
+        .code = api::Code::app_error,
+        .detail = "Ringside-Stream in the app's response is invalid: " + named.error(),
+        .remedy =
+            "Send the stream's name, optionally followed by `; offset=OFFSET` or `; last=N`, and by `; "
+            "type=TYPE`."};
+  }
+  auto read = parse_read_request(exchange, *named);
+  if (!read) return read;
+  if (read->before && exchange.request().event)
+    return api::Problem{api::Code::bad_request, "a socket cannot read backwards; send before in a plain GET"};
+  read->empty_type = named->type.empty() ? "application/json" : named->type;
   return read;
 }
 

@@ -45,6 +45,10 @@ api::Problem lost_data_error() {
                         "the data was deleted during the read, or the store has lost part of it");
 }
 
+api::Problem inside_message_error() {
+  return stream_problem(api::Code::bad_offset, "the offset is inside a message");
+}
+
 // Parses a number as the protocol writes it: without a sign or leading zeros, and small enough for JavaScript
 // to represent exactly.
 std::optional<std::int64_t> parse_plain_number(std::string_view text) {
@@ -53,6 +57,8 @@ std::optional<std::int64_t> parse_plain_number(std::string_view text) {
   if (number < 0 || number >> 53 != 0 || std::to_string(number) != text) return std::nullopt;
   return number;
 }
+
+constexpr std::int64_t most_continuation_bytes = 3;  // of one UTF-8 character
 
 // Whether the stream holds UTF-8 text and `byte` is a continuation byte.
 bool is_inside_character(const Stream& stream, char byte) {
@@ -266,6 +272,27 @@ std::optional<api::Problem> read_last_and_limit(const api::Query& query, StreamR
   return std::nullopt;
 }
 
+// Parses `before`, once the rest of the read is known. `limit` would cut off the newest messages of the page,
+// and last=0 would look like the beginning of the stream.
+std::optional<api::Problem> read_before(const api::Query& query, StreamRead& into) {
+  const auto before = query.get("before");
+  if (!before) return std::nullopt;
+  if (into.mode != StreamRead::Mode::catch_up || query.get("offset") || into.limit)
+    return malformed_call(
+        "before cannot be combined with offset, limit, live or server-sent events; use last=N&before=OFFSET");
+  if (into.last.value_or(0) == 0)
+    return malformed_call("before needs a page size of 1 or more, as in last=50&before=OFFSET");
+  into.before = parse_offset(*before);
+  if (into.before) return std::nullopt;
+  return stream_problem(
+      api::Code::bad_offset,
+      "before must be the Stream-Start-Offset or Stream-Next-Offset of an earlier response");
+}
+
+std::string start_offset_member(const StreamPage& page) {
+  return R"(,"streamStartOffset":")" + page.start_offset() + '"';
+}
+
 }  // namespace
 
 // The separator is "-" because with "_", the Yjs server (y-durable-streams 0.2.7) would compute offsets of
@@ -412,9 +439,35 @@ api::Response stream_preflight() {
 
 // --- reads
 
+// Any other parameter that follows `type` belongs to the media type, as in type=text/plain; charset=utf-8.
+Result<NamedStream, std::string> parse_named_stream(std::string_view field) {
+  NamedStream named{.name = http::trim(take_until(field, ';'))};
+  while (!field.empty()) {
+    const std::string_view parameter = http::trim(take_until(field, ';'));
+    std::string_view value = parameter;
+    const std::string_view name = take_until(value, '=');
+    if (name == "offset" || name == "last") {
+      if (!named.offset.empty() || named.last) return std::string("it can have only one offset or last");
+      if (name == "last" && !(named.last = parse_plain_number(value)))
+        return "last must be a whole number, 0 or more: " + quote(value);
+      if (name == "offset" && !is_offset(named.offset = value))
+        return "offset must be -1, now or an offset that ringside has returned: " + quote(value);
+    } else if (name == "type") {
+      if (!named.type.empty() || value.empty()) return std::string("type must be one media type");
+      named.type = value;
+    } else if (!parameter.empty()) {
+      if (named.type.empty()) return "it has an unknown parameter: " + quote(name);
+      named.type.append("; ").append(parameter);
+    }
+  }
+  if (named.type.size() > limits::stream_field_bytes)
+    return "type is limited to " + print_size(limits::stream_field_bytes);
+  return named;
+}
+
 // A browser's EventSource doesn't send the protocol's parameters, and always reconnects with its original
 // URL. So Accept also selects events, and Last-Event-ID overrides the offset.
-Result<StreamRead, api::Problem> parse_stream_read(const http::RequestHead& head) {
+Result<StreamRead, api::Problem> parse_stream_read(const http::RequestHead& head, const NamedStream& named) {
   using enum StreamRead::Mode;
   if (head.method == "HEAD") return StreamRead{metadata, "now"};
   std::string_view text = head.target;
@@ -423,7 +476,8 @@ Result<StreamRead, api::Problem> parse_stream_read(const http::RequestHead& head
   if (!query) return malformed_call(query.error());
   const auto live = query->get("live");
   if (live && live != "sse" && live != "long-poll") return malformed_call("live must be sse or long-poll");
-  if (query->all("offset").size() > 1 || (live && !query->get("offset") && !query->get("last")))
+  const bool has_position = query->get("offset") || query->get("last") || query->get("before");
+  if (query->all("offset").size() > 1 || (live && !has_position && named.offset.empty() && !named.last))
     return malformed_call("exactly one offset is required; use -1 for the start of the stream");
   const bool is_browser = http::accepts_event_stream(head.fields);
   StreamRead read{.mode = live == "long-poll"  ? long_poll
@@ -437,15 +491,32 @@ Result<StreamRead, api::Problem> parse_stream_read(const http::RequestHead& head
   if (last != last_event && !is_offset(read.offset))
     return stream_problem(api::Code::bad_offset, "the offset is not a valid stream offset");
   if (auto validation_error = read_last_and_limit(*query, read)) return std::move(*validation_error);
+  if (auto validation_error = read_before(*query, read)) return std::move(*validation_error);
+  if (has_position || !last.empty()) return read;
+  if (!named.offset.empty()) read.offset = named.offset;
+  read.last = named.last;
   return read;
 }
 
 bool has_stream_query(std::string_view target) {
   for (take_until(target, '?'); !target.empty();)
     if (std::string_view pair = take_until(target, '&');
-        pair == "live=sse" || pair == "live=long-poll" || (take_prefix(pair, "offset=") && is_offset(pair)))
+        pair == "live=sse" || pair == "live=long-poll" ||
+        (take_prefix(pair, "offset=") ? is_offset(pair) : take_prefix(pair, "before=") && parse_offset(pair)))
       return true;
   return false;
+}
+
+Result<std::int64_t, api::Problem> position_of(const StreamPtr& stream, StreamOffset offset) {
+  if (!stream) return missing_stream_error();
+  const bool is_of_missing_stream = offset.id == 0 && offset.position == 0;  // see StreamRead::empty_type
+  if (!is_of_missing_stream && !stream->has_offset(offset.id, offset.position))
+    return stream_problem(api::Code::stream_gone,
+                          "the offset belongs to another stream, to an earlier stream with this name, or to "
+                          "appends that were undone by a restore");
+  if (offset.position > stream->length)
+    return stream_problem(api::Code::bad_offset, "the offset is beyond the end of the stream");
+  return offset.position;
 }
 
 Result<std::int64_t, api::Problem> position_in(const StreamPtr& stream, std::string_view offset,
@@ -454,27 +525,42 @@ Result<std::int64_t, api::Problem> position_in(const StreamPtr& stream, std::str
   const auto named = parse_offset(offset);
   const std::int64_t start = stream->retention.start_at(now);
   if (!named) return offset == "now" ? stream->length : start;
-  const bool is_of_missing_stream = named->id == 0 && named->position == 0;  // see StreamRead::empty_type
-  if (!is_of_missing_stream && !stream->has_offset(named->id, named->position))
-    return stream_problem(api::Code::stream_gone,
-                          "the offset belongs to another stream, to an earlier stream with this name, or to "
-                          "appends that were undone by a restore");
-  if (named->position > stream->length)
-    return stream_problem(api::Code::bad_offset, "the offset is beyond the end of the stream");
-  if (named->position < start)
+  auto position = position_of(stream, *named);
+  if (position && *position < start)
     return stream_problem(api::Code::stream_gone,
                           "the stream keeps only " + retention_text(stream->retention.limits));
-  return named->position;
+  return position;
 }
 
-BackwardSearch::BackwardSearch(const Stream& stream, std::int64_t count, WallTime now)
-    : start_(stream.retention.start_at(now)),
-      from_(std::max(
-          start_,
-          stream.length - (holds_json(stream.type) && count > 0 ? limits::stream_page_bytes / 4 : count))),
-      until_(holds_text(stream.type) ? stream.length : from_),
+BackwardSearch::BackwardSearch(const Stream& stream, std::int64_t count, std::int64_t end, WallTime now)
+    : count_(count),
+      start_(std::min(end, stream.retention.start_at(now))),
+      end_(end),
+      from_(std::max(start_, end - count)),
+      until_(from_),
       newlines_left_(count + 1) {
-  if (count >= stream.length - start_) from_ = until_ = start_;
+  const bool is_json = holds_json(stream.type);
+  // Even if all messages are wanted, only a scan can tell whether a client's `end` is between two of them.
+  const bool wants_all = from_ == start_ && (!is_json || end == stream.length);
+  if (count == 0 || wants_all || !holds_text(stream.type)) return;
+  from_ = std::max(start_, is_json ? end - limits::stream_page_bytes / 4 : from_ - most_continuation_bytes);
+  until_ = end;
+}
+
+// Leaves out a character that `count_` would split, unless nothing else is left: an empty page would look like
+// the beginning of the stream. `bytes` begin at `from_`.
+std::int64_t BackwardSearch::start_of_text(const Stream& stream, std::string_view bytes) const {
+  const auto is_inside = [&](std::int64_t at) {
+    return at < std::min(end_, from_ + std::ssize(bytes)) &&
+           is_inside_character(stream, bytes[static_cast<std::size_t>(at - from_)]);
+  };
+  const std::int64_t wanted = end_ - count_;
+  std::int64_t at = wanted;
+  while (at < wanted + most_continuation_bytes && is_inside(at)) ++at;
+  if (at < end_) return at;
+  at = wanted;
+  while (at > from_ && is_inside(at)) --at;
+  return at;
 }
 
 std::optional<api::Problem> BackwardSearch::take(const Stream& stream, std::span<const Chunk> chunks) {
@@ -482,31 +568,34 @@ std::optional<api::Problem> BackwardSearch::take(const Stream& stream, std::span
   const auto bytes = bytes_at(stream, chunks, from_, before);
   if (!bytes) return bytes.error();
   if (!holds_json(stream.type)) {
-    for (std::size_t i = 0; i < 3 && from_ > start_ && is_inside_character(stream, (*bytes)[i]); ++i) ++from_;
-    until_ = from_;
+    from_ = until_ = start_of_text(stream, *bytes);
     return std::nullopt;
   }
   if (from_ + std::ssize(*bytes) < until_) return lost_data_error();
+  if (until_ == end_ && (*bytes)[static_cast<std::size_t>(end_ - from_ - 1)] != '\n')
+    return inside_message_error();
   for (; until_ > from_; --until_)
     if ((*bytes)[static_cast<std::size_t>(until_ - from_ - 1)] == '\n' && --newlines_left_ == 0) break;
   from_ = newlines_left_ == 0 ? until_ : std::max(start_, until_ - limits::stream_page_bytes);
-  if (stream.length - until_ <= limits::stream_last_bytes) return std::nullopt;
+  if (end_ - until_ <= limits::stream_last_bytes) return std::nullopt;
   return stream_problem(api::Code::bad_offset, "the requested last messages are larger than " +
-                                                   print_size(limits::stream_last_bytes));
+                                                   print_size(limits::stream_last_bytes) + "; ask for fewer");
 }
 
 Result<api::Response, api::Problem> page_response(const Stream& stream, std::span<const Chunk> chunks,
-                                                  std::int64_t from) {
+                                                  std::int64_t from, std::optional<std::int64_t> until) {
   api::Response page{.content_type = "application/octet-stream",
                      .headers = {{"Stream-Type", stream.type}, {"Stream-Start", std::to_string(from)}}};
   add_end_fields(page.headers, stream, stream.length);
   add_expiry_fields(page.headers, stream);
+  if (from == until) return page;
   char before = '\n';
   auto bytes = bytes_at(stream, chunks, from, before);
   if (!bytes) return bytes.error();
   page.body = std::move(*bytes);
-  if (before != '\n' && holds_json(stream.type))
-    return stream_problem(api::Code::bad_offset, "the offset is inside a message");
+  if (until && *until - from < std::ssize(page.body))
+    page.body.resize(static_cast<std::size_t>(*until - from));
+  if (before != '\n' && holds_json(stream.type)) return inside_message_error();
   return page;
 }
 
@@ -532,13 +621,16 @@ std::int64_t next_cursor(std::int64_t sent, WallTime now, Rng& rng) {
 // A catch-up read returns everything up to the end of the stream, because the protocol's clients assume that
 // the first response is complete.
 std::int64_t end_of_read(const StreamRead& read, const StreamPage& page) {
+  if (read.before) return read.before->position;
   const std::int64_t most = read.mode == StreamRead::Mode::catch_up ? page.stream.length : page.end();
   if (!read.limit) return most;
   if (!holds_text(page.stream.type) || most - page.start <= *read.limit)
     return std::min(most, page.start + *read.limit);
   if (!holds_json(page.stream.type)) {  // don't split a character: responses may be decoded separately
     auto size = std::min(page.bytes.size(), static_cast<std::size_t>(*read.limit));
-    for (int i = 0; i < 3 && size > 1 && is_inside_character(page.stream, page.bytes[size]); ++i) --size;
+    for (int i = 0;
+         i < most_continuation_bytes && size > 1 && is_inside_character(page.stream, page.bytes[size]); ++i)
+      --size;
     return page.start + static_cast<std::int64_t>(size);
   }
   std::int64_t left = *read.limit;
@@ -553,6 +645,7 @@ api::Response read_response(const StreamRead& read, const StreamPage& page, std:
   api::Response response{.headers = browser_safety_fields()};
   api::Fields& fields = response.headers;
   fields.emplace_back("Content-Type", read.mode == events ? "text/event-stream" : stream.type);
+  if (read.last) fields.emplace_back("Stream-Start-Offset", page.start_offset());
   if (read.mode == events) {
     fields.emplace_back("Cache-Control", "private, no-cache, no-transform");
     fields.emplace_back("X-Accel-Buffering", "no");
@@ -569,8 +662,7 @@ api::Response read_response(const StreamRead& read, const StreamPage& page, std:
   fields.emplace_back("Cache-Control", has_tag ? "private, no-cache" : "no-store");
   if (!has_tag) return response;
   const char* const state = until < stream.length ? ":p" : stream.is_closed ? ":c" : "";
-  const std::string tag =
-      '"' + to_string({stream.id, page.start}) + ":" + std::to_string(until) + state + '"';
+  const std::string tag = '"' + page.start_offset() + ":" + std::to_string(until) + state + '"';
   fields.emplace_back("ETag", tag);
   if (read.if_none_match == "*" || read.if_none_match.find(tag) != tag.npos) response.status = 304;
   return response;
@@ -606,12 +698,13 @@ std::string data_event(const StreamPage& page) {
   return "event: data\n" + data_lines(text) + "id:" + to_string({page.stream.id, page.end()}) + "\n\n";
 }
 
-std::string control_event(const StreamPage& page, std::int64_t cursor) {
+std::string control_event(const StreamPage& page, std::int64_t cursor, bool tells_start) {
   const std::string offset = to_string({page.stream.id, page.end()});
   return "event: control\ndata:{\"streamNextOffset\":\"" + offset +
          (page.is_last() ? R"(","streamClosed":true)"
                          : R"(","streamCursor":")" + std::to_string(cursor) + '"') +
          (page.is_up_to_date() ? R"(,"upToDate":true)" : "") +
+         (tells_start ? start_offset_member(page) : "") +
          "}\nid:" + (page.is_last() ? std::string(last_event) : offset) + "\n\n";
 }
 
@@ -627,10 +720,10 @@ std::string data_frames(const StreamPage& page) {
   return frames;
 }
 
-std::string control_frame(const StreamPage& page) {
-  return websocket::frame(
-      websocket::Opcode::text,
-      R"({"streamNextOffset":")" + to_string(StreamOffset{page.stream.id, page.end()}) + "\"}");
+std::string control_frame(const StreamPage& page, bool tells_start) {
+  return websocket::frame(websocket::Opcode::text,
+                          R"({"streamNextOffset":")" + to_string(StreamOffset{page.stream.id, page.end()}) +
+                              '"' + (tells_start ? start_offset_member(page) : "") + "}");
 }
 
 // --- the list of streams

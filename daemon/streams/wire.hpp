@@ -88,6 +88,8 @@ struct StreamRead {
   std::string if_none_match{};
   // Start this many messages before the end, or this many bytes if the stream isn't JSON.
   std::optional<std::int64_t> last{};
+  // Where a read of the `last` messages ends, instead of the end of the stream. Only for Mode::catch_up.
+  std::optional<StreamOffset> before{};
   // The maximum size of the response, in the same unit as `last`. Doesn't apply to Mode::events.
   std::optional<std::int64_t> limit{};
   std::string key{}, name{};  // The caller of parse_stream_read() sets these and all following fields.
@@ -100,20 +102,37 @@ struct StreamRead {
 };
 // The id of a closed stream's last event. A browser that reconnects with this id is told to stop.
 inline constexpr std::string_view last_event = "closed";
-[[nodiscard]] Result<StreamRead, api::Problem> parse_stream_read(const http::RequestHead&);
+
+// The value of the app's Ringside-Stream header. The views point into that value.
+struct NamedStream {
+  std::string_view name{};  // still percent-encoded
+  std::string type{};       // for StreamRead::empty_type; empty if the app gave none
+  // Where a client starts if its request has no position. At most one is set.
+  std::string_view offset{};
+  std::optional<std::int64_t> last{};
+};
+// Fails with a sentence that says what is wrong with the value.
+[[nodiscard]] Result<NamedStream, std::string> parse_named_stream(std::string_view field);
+
+// If the request has no position of its own, the read starts at the one in `named`.
+[[nodiscard]] Result<StreamRead, api::Problem> parse_stream_read(const http::RequestHead&,
+                                                                 const NamedStream& named = {});
+// Checks that the offset belongs to the stream, and returns its byte position, which retention may have
+// dropped. A null `stream` yields a no_stream error.
+[[nodiscard]] Result<std::int64_t, api::Problem> position_of(const StreamPtr& stream, StreamOffset);
 // Converts an offset to the byte position at which the read begins. A null `stream` yields a no_stream error.
 [[nodiscard]] Result<std::int64_t, api::Problem> position_in(const StreamPtr& stream, std::string_view offset,
                                                              WallTime now = {});
-// Whether the query contains `live` or `offset` with a value that the protocol defines. An app's own
-// parameter, such as offset=20, doesn't count.
+// Whether the query contains `live`, `offset` or `before` with a value that a stream read could have. An app's
+// own parameter, such as offset=20, doesn't count.
 [[nodiscard]] bool has_stream_query(std::string_view target);
 
-// Finds the position at which the last `count` messages (for JSON) or bytes of a stream begin, by scanning
-// backwards a page at a time. Until is_done(), the caller reads the chunks at position() and passes them to
-// take().
+// Finds the position at which the last `count` messages (for JSON) or bytes before the position `end` begin, by
+// scanning backwards a page at a time. Until is_done(), the caller reads the chunks at position() and passes them to
+// take(). The result is `end` only if `count` is 0, or if nothing before `end` is retained.
 class BackwardSearch {
  public:
-  BackwardSearch(const Stream&, std::int64_t count, WallTime now);
+  BackwardSearch(const Stream&, std::int64_t count, std::int64_t end, WallTime now);
 
   // The result once is_done(). Before that, the position of the bytes that take() needs next.
   [[nodiscard]] std::int64_t position() const { return from_; }
@@ -121,8 +140,11 @@ class BackwardSearch {
   [[nodiscard]] std::optional<api::Problem> take(const Stream&, std::span<const Chunk>);
 
  private:
-  // The first retained byte, and the range that take() scans next.
-  std::int64_t start_, from_, until_;
+  [[nodiscard]] std::int64_t start_of_text(const Stream&, std::string_view bytes) const;
+
+  std::int64_t count_;
+  std::int64_t start_, end_;    // the retained range before `end`
+  std::int64_t from_, until_;   // the range that take() scans next
   std::int64_t newlines_left_;  // how many more newlines (message ends) the scan must find
 };
 
@@ -135,13 +157,15 @@ struct StreamPage {
   std::string bytes{};
 
   [[nodiscard]] std::int64_t end() const { return start + std::ssize(bytes); }
+  [[nodiscard]] std::string start_offset() const { return to_string({stream.id, start}); }
   [[nodiscard]] bool is_up_to_date() const { return end() == stream.length; }
   [[nodiscard]] bool is_last() const { return is_up_to_date() && stream.is_closed; }
 };
 // Builds the response that carries the page starting at `from`. `chunks` must be consecutive. The stream's
-// tail is included if they reach it.
+// tail is included if they reach it. The page ends no later than `until`, and needs no chunks if that is `from`.
 [[nodiscard]] Result<api::Response, api::Problem> page_response(const Stream&, std::span<const Chunk> chunks,
-                                                                std::int64_t from);
+                                                                std::int64_t from,
+                                                                std::optional<std::int64_t> until = {});
 // Parses the headers of a page_response(). The result's `bytes` are left empty.
 [[nodiscard]] std::optional<StreamPage> parse_page(const http::ResponseHead&);
 
@@ -156,12 +180,14 @@ struct StreamPage {
 [[nodiscard]] std::string body_part(const StreamPage&, bool is_first, std::int64_t until);
 [[nodiscard]] std::string data_lines(std::string_view text);  // formats `text` as SSE "data:" lines
 [[nodiscard]] std::string data_event(const StreamPage&);      // empty if the page has no bytes
-[[nodiscard]] std::string control_event(const StreamPage&, std::int64_t cursor);
+// With `tells_start`, this and control_frame() also have the page's start offset, because a browser can't read
+// the Stream-Start-Offset header of an EventSource or a WebSocket.
+[[nodiscard]] std::string control_event(const StreamPage&, std::int64_t cursor, bool tells_start = false);
 
 // Encode a page of a stream for a WebSocket that follows the stream. A JSON stream gets one data frame per
 // message. The control frame tells the client the offset from which to resume.
 [[nodiscard]] std::string data_frames(const StreamPage&);
-[[nodiscard]] std::string control_frame(const StreamPage&);
+[[nodiscard]] std::string control_frame(const StreamPage&, bool tells_start);
 
 // Renders one page of GET /v1/streams as JSON, with a link to the next page if store::Page::last is set.
 [[nodiscard]] std::string stream_list(const store::Page<KeyedStream>&, int limit);

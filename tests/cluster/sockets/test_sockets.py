@@ -411,6 +411,37 @@ class Streams(SharedRooms):
         self.connect(self.fed, end=f"ws?offset={offset}").expect("3", "4")
         self.connect(self.fed, end="ws?offset=now&last=1").expect("4")
 
+    def test_the_open_chooses_the_start_unless_the_client_has_a_position(self):
+        key = self.room(open=lambda request: respond(body=b"hello", Ringside_Stream=f"/; {start}")(request))
+        middle = self.create(key, b"[1,2]", Content_Type=JSON)
+        self.append(key, b"[3,4]", Content_Type=JSON)
+        for start, query, first in [("last=1", "", "4"), (f"offset={middle}", "", "3"), ("last=1", f"?offset={middle}", "3"), ("offset=now", "?last=3", "2")]:
+            with self.subTest(start=start, query=query):
+                self.connect(key, end="ws" + query).expect("hello", first)
+        start = "offset=now"
+        client = self.connect(key, end="ws?control=true")
+        client.expect("hello")
+        self.assertEqual(list(json.loads(client.next())), ["streamNextOffset"])
+        self.append(key, b"5", Content_Type=JSON)
+        client.expect("5")
+
+    def test_the_first_control_frame_leads_to_older_messages(self):
+        key = self.room(open=respond(Ringside_Stream="/; last=2"))
+        self.create(key, b"[1,2,3,4]", Content_Type=JSON)
+        client = self.connect(key, end="ws?control=true")
+        client.expect("3", "4")
+        older = f"?last=5&before={json.loads(client.next())['streamStartOffset']}"
+        self.assertEqual(call(self.a, "GET", f"/v1/stream/{key}{older}").json(), [1, 2])
+        self.append(key, b"5", Content_Type=JSON)
+        client.expect("5")
+        self.assertEqual(list(json.loads(client.next())), ["streamNextOffset"])
+        self.assert_closed(self.connect(key, end="ws" + older), 1008)
+
+    def test_a_malformed_start_closes_the_socket_and_is_logged(self):
+        client = self.connect(self.room(open=respond(Ringside_Stream="/; offset=7")))
+        self.assert_closed(client, 1011)
+        self.wait(lambda: "offset must be -1, now or" in self.entry.daemon.log(), "the cause is logged")
+
     def test_a_stream_may_begin_after_its_socket(self):
         client = self.connect(self.fed)
         client.echo()
@@ -476,6 +507,15 @@ class Streams(SharedRooms):
         self.append(self.fed, b"3", Content_Type=JSON)
         for each in (reader, self.listen(self.fed, **{"Last-Event-ID": offset})):
             self.assertEqual(read_event(each), ("data", "[3]"))
+
+    def test_an_event_source_starts_where_the_open_says_and_resumes_at_its_last_event(self):
+        key = self.room(open=respond(Ringside_Stream="/; last=1"))
+        first = self.create(key, b"1", Content_Type=JSON)
+        second = self.append(key, b"2", Content_Type=JSON)
+        self.append(key, b"3", Content_Type=JSON)
+        reader = self.listen(key)
+        self.assertEqual((read_event(reader), json.loads(read_event(reader)[1])["streamStartOffset"]), (("data", "[3]"), second))
+        self.assertEqual(read_event(self.listen(key, **{"Last-Event-ID": first})), ("data", "[2,3]"))
 
 
 class EventSources(SharedRooms):

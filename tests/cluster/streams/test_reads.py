@@ -25,6 +25,25 @@ def position(offset):
 class Core(StreamSteps):
     """These cases run with a file and with PostgreSQL."""
 
+    def pages_backwards(self, key, count, **options):
+        """Returns the responses, newest first, up to and including the first empty one."""
+        pages = [stream(self.a, key, query=f"?last={count}", **options)]
+        while pages[-1].body not in (b"", b"[]"):
+            before = pages[-1]["Stream-Start-Offset"]
+            pages.append(stream(self.a, key, query=f"?last={count}&before={before}", **options))
+            self.assertEqual((pages[-1].status, pages[-1]["Stream-Next-Offset"], pages[-1]["Stream-Up-To-Date"]), (200, before, None))
+        return pages
+
+    def test_pages_lead_back_to_the_first_message(self):
+        """The stream is larger than the owner's cache, and 300 messages take several requests to the owner."""
+        key, messages = self.key(self.b), [[number, ",\n" * number] for number in range(700)]
+        self.create(key, Content_Type=JSON)
+        for first in range(0, 700, 70):
+            self.append(key, json.dumps(messages[first:first + 70]), Content_Type=JSON)
+        for count in (33, 70, 300):
+            self.assertEqual([page.json() for page in self.pages_backwards(key, count)],
+                             [messages[max(0, end - count):end] for end in range(700, 0, -count)] + [[]])
+
     def test_a_read_begins_at_the_last_messages_and_has_pages(self):
         key, messages = self.key(self.b), [[number, ",\n" * number] for number in range(700)]
         self.create(key, Content_Type=JSON)
@@ -93,6 +112,63 @@ class Reads(Core, SharedMembers):
         self.append(key, b"cd")
         reader.expect(b"bcd")
 
+    def test_pages_of_bytes_lead_back_to_the_start_and_keep_characters_whole(self):
+        key, other = self.key(self.b), self.key()
+        data = self.fill(key, 500_000, Content_Type="a/b")
+        self.assertEqual([page.body for page in self.pages_backwards(key, 200_000)], [data[300_000:], data[100_000:300_000], data[:100_000], b""])
+        self.create(other, "a€b😀".encode())
+        self.assertEqual([page.body.decode() for page in self.pages_backwards(other, 2)], ["😀", "b", "€", "a", ""])
+
+    def test_pages_end_where_the_retained_data_begins(self):
+        key = self.key(self.b)
+        dropped = self.create(key, noise(1000), Ringside_Retention="8000B")
+        for seed in range(20):
+            self.append(key, noise(1000, seed))
+        self.assertEqual(b"".join(page.body for page in reversed(self.pages_backwards(key, 3000))), self.content(key))
+        page = stream(self.a, key, query=f"?last=5&before={dropped}")
+        self.assertEqual((page.status, page.body, page["Stream-Start-Offset"], self.content(key, dropped)), (200, b"", dropped, GONE))
+
+    def test_an_older_page_stays_cached_while_the_stream_grows(self):
+        key = self.key()
+        query = "?last=2&before=" + self.create(key, b"abc")
+        self.append(key, b"d")
+        page = stream(self.a, key, query=query)
+        self.close(key, b"e")
+        self.assertEqual((page.body, page["Cache-Control"]), (b"bc", "private, no-cache"))
+        self.assertEqual([stream(self.a, key, query=each, If_None_Match=page["ETag"]).status for each in (query, query.replace("last=2", "last=1"))], [304, 200])
+
+    def test_before_must_be_between_two_messages_of_this_stream(self):
+        def before(offset, more=""):
+            return outcome(stream(self.a, key, query=f"?last=1&before={offset}{more}"))
+
+        key = self.key(self.b)
+        end = self.create(key, b"[11,22]", Content_Type=JSON)
+        self.assertEqual([before(end[:-1] + digit) for digit in "47"], [(400, "bad_offset")] * 2)
+        self.assertEqual(before(end, "&live=sse"), (400, "bad_request"))
+        stream(self.a, key, "DELETE")
+        self.assertEqual(before(end), MISSING)
+        self.create(key, b"[11,22]", Content_Type=JSON)
+        self.assertEqual(before(end), GONE)
+
+    def test_the_app_chooses_the_start_unless_the_client_has_a_position(self):
+        def read(path):
+            return call(self.a, "GET", route(key, path))
+
+        key = self.key(self.b, lambda request: (200, {"Ringside-Stream": "/; " + request.path[1:].partition("?")[0]}))
+        self.assertEqual(read(f"/last=2?last=2&before={read('/last=2')['Stream-Start-Offset']}").json(), [])
+        middle = self.create(key, b"12")
+        self.append(key, b"345")
+        older = f"/offset=now?last=2&before={read('/last=2')['Stream-Start-Offset']}"
+        self.assertEqual([read(path).body for path in ("/last=2", f"/offset={middle}", "/offset=now", "/last=2?offset=-1", "/offset=now?last=1", older)],
+                         [b"45", b"345", b"", b"12345", b"5", b"23"])
+        readers = [Follower(self, self.a.api_port, route(key, "/last=1"), **headers) for headers in ({}, {"Last-Event-ID": middle})]
+        self.append(key, b"6")
+        readers[0].expect(b"56")
+        readers[1].expect(b"3456")
+        refused = read("/last=many")
+        self.assertEqual(outcome(refused), (502, "app_error"))
+        self.assertIn(b"last must be a whole number", refused.body)
+
     def test_a_missing_stream_is_served_as_an_empty_one(self):
         for owner in (self.a, self.b):
             key = self.key(owner, lambda request: (200, {"Ringside-Stream": "/;type=text/plain" if request.path == "/text" else "/"}))
@@ -107,7 +183,7 @@ class Reads(Core, SharedMembers):
     def test_a_page_of_an_allowed_origin_sees_the_fields_of_the_protocol(self):
         key = self.key(self.b, lambda _: (200, {"Ringside-Stream": "/", "Access-Control-Allow-Origin": "*", "Access-Control-Expose-Headers": "Own"}))
         self.create(key, b"1", Stream_TTL="600", Stream_Closed="true")
-        headers = call(self.a, "GET", route(key, "/?offset=-1&live=long-poll")).headers
+        headers = call(self.a, "GET", route(key, "/?last=1&live=long-poll")).headers
         self.assertLessEqual({"Own", *(name for name in headers if name.startswith("Stream-"))},
                              set(", ".join(headers.get_all("Access-Control-Expose-Headers")).split(", ")))
 
@@ -117,7 +193,7 @@ class Reads(Core, SharedMembers):
         offset = self.create(key, b"1")
         self.in_background(self.post, key)
         hold.arrived()
-        for query in ("offset=-1", "a=1&offset=now", f"offset={offset}", "last=1&live=long-poll"):
+        for query in ("offset=-1", "a=1&offset=now", f"offset={offset}", "last=1&live=long-poll", f"last=1&before={offset}"):
             self.assertEqual(call(self.a, "GET", route(key, "/?" + query)).status, 200)
         for query in ("offset=20", "live=true", "page_offset=-1"):
             self.in_background(call, self.a, "GET", route(key, "/?" + query))
