@@ -233,6 +233,104 @@ TEST_CASE("a request to read a stream gives a mode and an offset, or is refused"
   }
 }
 
+TEST_CASE("before needs a page size and an offset, and only works in a plain read") {
+  const std::string before = "before=" + offset(4);
+  const std::string cases[][3] = {{"last=2&" + before, "", "4"},
+                                  {before, "", "bad_request"},
+                                  {"last=0&" + before, "", "bad_request"},
+                                  {"last=2&offset=now&" + before, "", "bad_request"},
+                                  {"last=2&limit=1&" + before, "", "bad_request"},
+                                  {"last=2&live=long-poll&" + before, "", "bad_request"},
+                                  {"last=2&" + before, "Accept=text/event-stream", "bad_request"},
+                                  {"last=2&before=now", "", "bad_offset"},
+                                  {"last=2&before=", "", "bad_offset"}};
+  for (const auto& [query, fields, expected] : cases) {
+    CAPTURE(query, fields);
+    const auto read = streams::parse_stream_read(request("GET", "/?" + query, fields));
+    CHECK((read ? std::to_string(read->before.value().position) : code_of(read.error())) == expected);
+  }
+  CHECK(streams::has_stream_query("/?last=2&" + before));
+  CHECK(!streams::has_stream_query("/?last=2&before=2030-01-02"));
+}
+
+TEST_CASE("Ringside-Stream has a name, and may have a type and one position") {
+  const std::string cases[][2] = {
+      {"a%20b", "a%20b|||-1"},
+      {"a;last=0;", "a|||0"},
+      {"a; offset=" + offset(4), "a||" + offset(4) + "|-1"},
+      {"a; offset=now; type=a/b", "a|a/b|now|-1"},
+      {"a; type=text/plain;charset=utf-8; last=5", "a|text/plain; charset=utf-8||5"}};
+  for (const auto& [value, expected] : cases) {
+    const auto named = streams::parse_named_stream(value);
+    REQUIRE(named.has_value());
+    CHECK(std::string(named->name) + "|" + named->type + "|" + std::string(named->offset) + "|" +
+              std::to_string(named->last.value_or(-1)) ==
+          expected);
+  }
+  for (const std::string& wrong :
+       {"last"s, "last=-1"s, "offset="s, "offset=7"s, "offset=closed"s, "offset=now; last=1"s,
+        "last=1; last=1"s, "lats=1"s, "type="s, "type=a/b; type=a/b"s, "type=" + std::string(257, 'a')}) {
+    CAPTURE(wrong);
+    CHECK(!streams::parse_named_stream("a; " + wrong).has_value());
+  }
+}
+
+TEST_CASE("a client's own position replaces the one that the app has chosen") {
+  const std::string cases[][4] = {{"last=5", "/", "", "-1 5"},
+                                  {"last=5", "/?live=sse", "", "-1 5"},
+                                  {"offset=now", "/?live=long-poll", "", "now -1"},
+                                  {"last=5", "/?offset=-1", "", "-1 -1"},
+                                  {"offset=" + offset(4), "/?last=2", "", "-1 2"},
+                                  {"last=5", "/?live=sse", "Last-Event-ID=" + offset(4), offset(4) + " -1"},
+                                  {"offset=now", "/?live=sse", "Last-Event-ID=closed", "closed -1"}};
+  for (const auto& [position, target, fields, expected] : cases) {
+    CAPTURE(position, target, fields);
+    const auto read = streams::parse_stream_read(request("GET", target, fields),
+                                                 *streams::parse_named_stream("a;" + position));
+    REQUIRE(read.has_value());
+    CHECK(read->offset + " " + std::to_string(read->last.value_or(-1)) == expected);
+  }
+}
+
+TEST_CASE("a backward search stops between messages or characters, and within the retained data") {
+  constexpr const char *json = "application/json", *text = "text/plain";
+  const struct {
+    const char *type, *bytes;
+    std::int64_t retained_from, count, end;
+    const char* expected;
+  } cases[] = {{json, "1\n22\n3\n", 0, 1, 5, "2"},
+               {json, "1\n22\n3\n", 0, 2, 5, "0"},
+               {json, "1\n22\n3\n", 0, 99, 5, "0"},
+               {json, "1\n22\n3\n", 0, 1, 0, "0"},
+               {json, "1\n22\n3\n", 0, 1, 4, "bad_offset"},
+               {json, "1\n22\n3\n", 0, 99, 4, "bad_offset"},
+               {json, "1\n22\n3\n", 2, 2, 5, "2"},
+               {json, "1\n22\n3\n", 5, 1, 2, "2"},
+               {text, "a€bc", 0, 2, 5, "4"},
+               {text, "a€bc", 0, 1, 4, "1"},
+               {text, "a€bc", 0, 1, 3, "1"},
+               {text, "a€bc", 2, 1, 4, "2"},
+               {"a/b", "a€bc", 0, 1, 4, "3"}};
+  for (const auto& each : cases) {
+    CAPTURE(each.type, each.retained_from, each.count, each.end);
+    streams::Stream stream = page_of(each.type, each.bytes).stream;
+    stream.tail = each.bytes;
+    stream.retention.start = each.retained_from;
+    streams::BackwardSearch search(stream, each.count, each.end, {});
+    std::optional<api::Problem> problem;
+    while (!problem && !search.is_done()) problem = search.take(stream, {});
+    CHECK((problem ? code_of(*problem) : std::to_string(search.position())) == each.expected);
+  }
+}
+
+TEST_CASE("an offset from before a restore is valid only within the data that the backup had") {
+  const auto stream =
+      std::make_shared<const streams::Stream>(streams::Stream{.id = 1, .length = 9, .forks = " 4 77"});
+  CHECK(*streams::position_of(stream, {1, 4}) == 4);
+  CHECK(code_of(streams::position_of(stream, {1, 5}).error()) == "stream_gone");
+  CHECK(*streams::position_of(stream, {stream->offset_id(), 2}) == 2);
+}
+
 TEST_CASE("the pages of a JSON stream begin between appends, and add up to one array") {
   const std::string large(static_cast<std::size_t>(limits::stream_page_bytes), '9');
   streams::Stream stream = page_of("application/json", "1\n2\n" + large + "\n3,4\n").stream;
