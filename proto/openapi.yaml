@@ -79,7 +79,8 @@ paths:
 
         The app can return Ringside-Effects to send messages, append to streams and write to sockets
         (config/guide/concepts/effects.md). If it responds to a GET or HEAD with 200 or 204 and Ringside-Stream: NAME,
-        the client receives that stream, as if it had requested /v1/stream/{key}/{name}.
+        the client receives that stream, as if it had requested /v1/stream/{key}/{name}. NAME may be followed by
+        `; offset=OFFSET` or `; last=N`, which applies if the request has no position of its own.
       responses: &route_responses
         default: {$ref: "#/components/responses/from_app"}
         "400": {$ref: "#/components/responses/problem"}
@@ -550,6 +551,7 @@ paths:
         - {name: live, in: query, schema: {type: string, enum: [long-poll, sse]}, description: "long-poll waits up to 3 s for data, and sse sends events until the stream is closed. Accept: text/event-stream also selects events"}
         - {name: cursor, in: query, schema: {type: string}, description: the last Stream-Cursor}
         - {name: last, in: query, schema: {type: integer, minimum: 0}, description: "start this many messages before the end (bytes, unless the stream is JSON); ignored if the offset is a Stream-Next-Offset"}
+        - {name: before, in: query, schema: {type: string}, description: "a Stream-Start-Offset or Stream-Next-Offset: return the `last` messages that end at or before it. The page is empty if nothing older is retained. Requires a `last` of 1 or more, and can't be combined with `offset`, `limit`, `live` or events"}
         - {name: limit, in: query, schema: {type: integer, minimum: 1}, description: the maximum number of messages or bytes in the response; doesn't apply to events}
         - {name: Last-Event-ID, in: header, schema: {type: string}, description: "replaces `offset` for events"}
         - {name: If-None-Match, in: header, schema: {type: string}, description: an ETag of this read}
@@ -557,8 +559,10 @@ paths:
         "200":
           description: >-
             The data with the stream's Content-Type, or server-sent events. Each `data` event is followed by a
-            `control` event, whose JSON has streamNextOffset and may have streamCursor, upToDate and streamClosed
+            `control` event, whose JSON has streamNextOffset and may have streamCursor, upToDate and streamClosed.
+            If the read starts with `last`, the first one also has streamStartOffset
           headers: &stream_position
+            Stream-Start-Offset: {schema: {type: string}, description: "for a read with `last`: where the data begins. Pass it as `before` to get the previous page"}
             Stream-Next-Offset: {$ref: "#/components/headers/stream_next_offset"}
             Stream-Closed: {$ref: "#/components/headers/stream_closed"}
             Stream-Up-To-Date: {schema: {type: boolean}, description: the response reaches the current end of the stream}
