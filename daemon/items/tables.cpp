@@ -142,13 +142,15 @@ store::Answer<Rows> read_rows(store::Sql& db, std::string_view key, const Fetch&
 
 // --- writes
 
-// Deletes the first $5 rows of a range, or fewer if they hold more than $6 bytes.
-const std::string delete_first_rows = "DELETE FROM ringside_items" + of_key +
-                                      " AND name IN (SELECT name FROM (SELECT name, sum(bytes) OVER (ORDER "
-                                      "BY name) AS total FROM (SELECT name, "
-                                      "length(content) AS bytes" +
-                                      items_in_range +
-                                      " ORDER BY name LIMIT $5) AS head) AS sums WHERE total <= $6)";
+// Deletes the first $5 rows of a range, or fewer if they hold more than $6 bytes. The subquery must be a scalar one.
+// With `name IN (...)`, PostgreSQL may scan all of the key's rows and run it again for each.
+const std::string delete_first_rows =
+    "DELETE FROM ringside_items" + of_key +
+    " AND name >= $3 AND name <= (SELECT name FROM (SELECT name, sum(bytes) OVER (ORDER BY name) AS total "
+    "FROM "
+    "(SELECT name, length(content) AS bytes" +
+    items_in_range +
+    " ORDER BY name LIMIT $5) AS head) AS sums WHERE total <= $6 ORDER BY name DESC LIMIT 1)";
 // Adds a tombstone only if the range still has rows.
 const std::string mark_remaining_rows =
     "INSERT INTO ringside_deleted_ranges (key, slice, version, ordinal, range_end, range_start, expires) "
