@@ -89,7 +89,7 @@ constexpr CodeRow table[] = {
      "calls the wrong member, so always call the one that delivered the request.",
      no, 0},
     {Code::outbox_full, "outbox_full", 429,
-     "The key has too many pending jobs, or a single turn produced too many jobs or stream changes",
+     "The key has too many pending jobs, or a single turn produced too many jobs or changes",
      "Retry once some of the key's jobs have been delivered. You can list and cancel them with `ringside "
      "messages KEY`.",
      no, 1},

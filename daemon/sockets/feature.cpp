@@ -5,12 +5,16 @@
 #include "daemon/sockets/effects.hpp"
 #include "daemon/sockets/open_event.hpp"
 #include "daemon/sockets/worker.hpp"
+#include "daemon/streams/live_stage.hpp"
 
 namespace ringside::sockets {
 
 namespace {
 
 using worker::Endpoint;
+
+// A live broadcast is sent at once, but only while the caller's turn is running, like a live append to a stream.
+constexpr worker::EndpointField app_fields[] = {{streams::live_field, streams::live_misuse, true}};
 
 // Calls stay out of the key's history of recent requests, because a key with busy sockets would push the
 // app's requests out of it.
@@ -19,10 +23,11 @@ constexpr Endpoint app_endpoint(Endpoint::Paths paths) {
           .paths = paths,
           .make_call = worker::make_call<SocketCall>,
           .usage = "/{key}/{id}",
+          .fields = app_fields,
           .body_max = limits::socket_message_bytes,
           .joins = Endpoint::Joins::only_own_key,
           .other_key_error = "a turn can reach only the sockets of its own key",
-          .other_key_remedy = "Send that key a message, or omit Ringside-Call-Chain to send immediately."};
+          .other_key_remedy = "Send that key a message, or add Ringside-Live: true to send immediately."};
 }
 
 constexpr Endpoint endpoints[] = {

@@ -1,5 +1,5 @@
 // Checks live appends. A live append is stored at once, but only while the turn in its Ringside-Call-Chain is
-// still running (decisions/0115).
+// still running (decisions/0115). The endpoints of other features get the same check if they declare the header.
 //
 // Only the entry member knows that turn, so it checks the turn before each attempt. An append that has been
 // forwarded can still arrive late. It therefore carries its turn's identity, and the stream rejects it if a
@@ -15,11 +15,10 @@
 
 namespace ringside::streams {
 
-// The error message for a malformed live append.
+// The error message for a malformed live call.
 inline constexpr std::string_view live_misuse =
-    "a live append must be a POST to /v1/stream/{key}/{name} with Ringside-Live: true and the "
-    "Ringside-Call-Chain of "
-    "a running request";
+    "a live call must be a POST to a stream or to sockets, with Ringside-Live: true and the "
+    "Ringside-Call-Chain of a running request";
 
 // A stage is one step in the handling of a request.
 class LiveStage final : public worker::Stage {
@@ -32,6 +31,10 @@ class LiveStage final : public worker::Stage {
     if (live_value(request_.http()) != "true" || request_.http().method != "POST" ||
         request_.metadata.callers.empty())
       return answer({api::Code::bad_request, std::string(live_misuse)});
+    if (!is_append()) {
+      with_turn([this](keys::Transaction& turn) { turn_key_ = turn.key; });
+      return require_running_turn();
+    }
     const auto name = stream_name(request_.key, stream_path(request_.http().target).name);
     if (!name) return answer(name.error());
     stream_hash_ = std::hash<std::string>()(request_.key + "\n" + *name);
@@ -65,7 +68,7 @@ class LiveStage final : public worker::Stage {
   }
 
   worker::Next on_response(worker::Response& response) override {
-    if (!request_.from_member && response.head.status / 100 == 2)
+    if (is_append() && !request_.from_member && response.head.status / 100 == 2)
       with_turn([this](keys::Transaction& turn) { record_live_append(turn, stream_hash_); });
     return worker::Next::go;
   }
@@ -76,6 +79,7 @@ class LiveStage final : public worker::Stage {
   }
 
  private:
+  [[nodiscard]] bool is_append() const { return request_.http().target.starts_with(stream_prefix); }
   [[nodiscard]] std::uint64_t transaction_id() const {
     return keys::last_transaction_id(request_.metadata.callers);
   }

@@ -411,6 +411,8 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
                                                        : turn_.request().transaction_id,
                16);
     head.add("Ringside-Call-Chain", call_chain_);
+    // Tells a library that its calls would be committed one by one, rather than with the response.
+    if (turn_.has_state() && !turn_.request().has_transaction()) head.add("Ringside-Turn", "none");
   }
 
   // --- the pending response
