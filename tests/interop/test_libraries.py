@@ -320,8 +320,8 @@ class FastApi(Python, Turns, ClusterTest):
 
     def test_the_types_and_the_readme_are_right(self):
         self.save_readme()
-        self.shell(f"{sys.executable} -m mypy --strict clone/ringside && {sys.executable} -m mypy shop.py")
-        self.shell(f"{sys.executable} -m pytest test_shop.py")
+        self.shell(f"{sys.executable} -m mypy --strict clone/ringside && {sys.executable} -m mypy shop.py board.py checkout.py")
+        self.shell(f"{sys.executable} -m pytest test_shop.py test_retry.py")
 
     def test_what_only_python_has(self):
         self.shell(f"{sys.executable} -B -m unittest only_python")
@@ -354,7 +354,7 @@ class Express(JavaScript, Turns, ClusterTest):
     def test_the_types_and_the_readme_are_right(self):
         self.save_readme()
         self.shell("node node_modules/typescript/bin/tsc --noEmit --checkJs --module nodenext --maxNodeModuleJsDepth 0 *.mjs")
-        self.shell("node --test cart.test.mjs")
+        self.shell("node --test cart.test.mjs order.test.mjs")
 
     def test_what_only_javascript_has(self):
         shutil.copy(APPS / "library.test.mjs", self.home)

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import {once} from "node:events";
 import {createServer} from "node:http";
 import http2 from "node:http2";
+import net from "node:net";
 import {text} from "node:stream/consumers";
 import test from "node:test";
 import {setImmediate} from "node:timers/promises";
@@ -104,4 +105,57 @@ test("a response of node:http2 waits for the turn's calls", async (context) => {
     assert.deepEqual([(await once(stream, "response"))[0][":status"], await text(stream)], expected);
   }
   client.close();
+});
+
+// Plays an API that writes each of `replies` byte by byte, and ends the connection where a reply has "|". Returns the accepted sockets.
+async function playBytes(context, replies) {
+  const sockets = [];
+  process.env.RINGSIDE_ADDR = await listen(context, net.createServer({noDelay: true}, (socket) => {
+    sockets.push(socket.on("error", () => {}).on("data", async () => {
+      for (const character of replies.shift()) {
+        if (character === "|") socket.end();
+        else socket.write(character, "latin1");
+        await setImmediate();
+      }
+    }));
+  }));
+  context.after(() => sockets.forEach((socket) => socket.destroy()));
+  return sockets;
+}
+
+async function callKey(options) {
+  let result;
+  await fetchHandler(async (_, turn) => void (result = await turn.call("b", "/", undefined, options)))(new Request("http://localhost"));
+  return result;
+}
+
+test("the API client reads every kind of response, however it is split, and reuses a connection when it can", async (context) => {
+  const ok = "HTTP/1.1 200 OK\r\n", replies = [], sockets = await playBytes(context, replies);
+  for (const [reply, expected, connections, method] of [
+    [`${ok}content-LENGTH: 4\r\n\r\n"\xc3\xa9"`, "é", 1],
+    [`${ok}Transfer-Encoding: chunked\r\n\r\na;x=y\r\n[1,\r\n\r\n222\r\n1\r\n]\r\n0\r\nTrailer: 1\r\n\r\n`, [1, 222], 1],
+    ["HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\nHTTP/1.1 204 No Content\r\n\r\n", undefined, 1],
+    [`${ok}Content-Length: 9\r\n\r\n`, undefined, 1, "HEAD"],
+    [`${ok}Connection: close\r\nContent-Length: 1\r\n\r\n1`, 1, 1],
+    [`${ok}\r\n23|`, 23, 2],
+    [`${ok}Content-Length: 0\r\n\r\n`, undefined, 3],
+  ]) {
+    replies.push(reply);
+    assert.deepEqual([await callKey({method}), sockets.length], [expected, connections], reply);
+  }
+  await once(sockets[2].end(), "close"); // the client has to notice this while it's idle
+  for (const [reply, error] of [
+    [`${ok}Content-Length: 2\r\n\r\n1|`, {code: "ECONNRESET"}], [`${ok}Transfer-Encoding: chunked\r\n\r\n1\r\n1\r\n|`, {code: "ECONNRESET"}],
+    [`${ok}Content-Length: many\r\n\r\n`, /malformed length/], ["SSH-2.0\r\n\r\n", /check that RINGSIDE_ADDR/],
+  ]) {
+    replies.push(reply);
+    await assert.rejects(callKey(), error);
+  }
+  assert.equal(sockets.length, 7);
+});
+
+test("a call's options cannot smuggle in another header or request", async () => {
+  for (const options of [{headers: {A: "1\r\nB: 2"}}, {headers: {"A: 1\r\nB": "2"}}, {headers: {"content-length": "0"}}, {idempotencyKey: "\n"}, {method: "GET /"}]) {
+    await assert.rejects(callKey(options), TypeError);
+  }
 });

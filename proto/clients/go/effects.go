@@ -1,0 +1,218 @@
+package ringside
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"reflect"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const effectsBytes = 32768 // the most that ringside accepts in Ringside-Effects
+
+// An Effect is an object of Ringside-Effects. Its member "json" is a json.RawMessage, and "base64" has the plain bytes.
+type Effect map[string]any
+
+// Options are further members of an effect, such as {"delay": "30s"}. README.md lists them. An unknown one panics.
+type Options map[string]any
+
+var optionHeaders = map[string]map[string]string{
+	"send": {"name": "Ringside-Name", "delay": "Ringside-Delay", "every": "Ringside-Every", "cron": "Ringside-Cron",
+		"timeout": "Ringside-Timeout", "max_attempts": "Ringside-Max-Attempts", "on_dead": "Ringside-On-Dead"},
+	"append":     {"ttl": "Stream-TTL", "expires_at": "Stream-Expires-At", "retention": "Ringside-Retention"},
+	"cancel":     {"receiver": "", "if_exists": ""},
+	"broadcast":  {"except": "", "event": ""},
+	"socket":     {"event": ""},
+	"follow":     {"offset": "", "last": ""},
+	"call":       {"method": "", "timeout": "", "idempotency_key": "", "headers": ""},
+	"disconnect": {"except": ""},
+}
+
+func (e Effect) with(kind string, options []Options) Effect {
+	for _, each := range options {
+		for name, option := range each {
+			if _, isKnown := optionHeaders[kind][name]; !isKnown {
+				refuse("unknown option: %s", name)
+			} else if duration, ok := option.(time.Duration); ok {
+				option = duration.String() // JSON would have nanoseconds
+			} else if moment, ok := option.(time.Time); ok {
+				option = moment.Format(time.RFC3339Nano)
+			}
+			if e[name] = option; name == "except" && option == "" { // Socket is empty in "resume"
+				delete(e, name)
+			}
+		}
+	}
+	return e
+}
+
+// add buffers an effect for the response. If ringside might refuse its options, it goes through the API instead,
+// so that the handler learns of the mistake while it can still react.
+func (t *Turn[V]) add(effect Effect) {
+	t.lock.Lock()
+	defer t.lock.Unlock()
+	t.checkOpen()
+	checkLossless(reflect.ValueOf(effect))
+	if !effect.hasDoubtfulOption() || !t.isServed {
+		t.Effects = append(t.Effects, effect)
+		return
+	}
+	t.checkKeyed()
+	t.join(t.Effects) // ringside applies calls before the header, so the earlier effects have to go first
+	t.Effects = nil
+	err := effect.apply(t.Key, t.chain, http.Header{})
+	var refusal *ResponseError
+	if err == nil {
+		t.hasJoined = true
+	} else if !errors.As(err, &refusal) || !refusal.wasNotExecuted {
+		t.doomed = err // the effect may have joined the turn, although the handler is told that it failed
+	}
+	must(err)
+}
+
+func (t *Turn[V]) checkKeyed() {
+	if t.isServed && t.Key == "" {
+		refuse("the request has no Ringside-Key, so it cannot change a key")
+	}
+}
+
+// join sends buffered effects through the API, where they become part of the turn. The caller holds the lock.
+// The handler believes that they were accepted, so a failure dooms the turn even if the handler ignores the error.
+func (t *Turn[V]) join(effects []Effect) {
+	items, others := splitItemChanges(effects)
+	if t.doomed == nil && len(items) > 0 {
+		t.doomed = change("POST", pathOf("items", t.Key, ""), t.chain, encode(items), nil)
+	}
+	for _, effect := range others {
+		if t.doomed == nil {
+			t.doomed = effect.apply(t.Key, t.chain, http.Header{})
+		}
+	}
+	t.hasJoined = t.hasJoined || len(effects) > 0
+	if t.doomed != nil {
+		refuse("an earlier effect has failed, so the turn cannot be stored: %w", t.doomed)
+	}
+}
+
+// effectsHeader returns the text of Ringside-Effects, after sending whatever doesn't fit into it through the API.
+func (t *Turn[V]) effectsHeader() string {
+	if len(t.Effects) == 0 {
+		return ""
+	} else if text := ascii(t.Effects); len(text) <= effectsBytes {
+		return text
+	}
+	// One call takes all item changes. Of the other effects, the header gets the last ones, because ringside applies it after the calls.
+	early, rest := splitItemChanges(t.Effects)
+	for size := len(ascii(rest)); size > effectsBytes; rest = rest[1:] {
+		early = append(early, rest[0])
+		size -= len(ascii(rest[0])) + 1
+	}
+	t.join(early)
+	if t.Effects = rest; len(rest) == 0 {
+		return ""
+	}
+	return ascii(rest)
+}
+
+// These match only text that ringside is sure to accept. It accepts much more, but only ringside can tell what.
+var (
+	plainDuration = regexp.MustCompile(`^(\d{1,4}d|(\d{1,5}(\.\d{1,9})?(h|m|s|ms)){1,4})$`)
+	plainSize     = regexp.MustCompile(`^[1-9]\d{0,3}[KMG]iB$`)
+)
+
+// hasDoubtfulOption reports whether ringside might refuse an option of a message or an append. It panics for one that no header can carry.
+func (e Effect) hasDoubtfulOption() (isDoubtful bool) {
+	for name, option := range e {
+		if optionHeaders["send"][name]+optionHeaders["append"][name] == "" {
+			continue
+		}
+		text := fmt.Sprint(option)
+		if option == nil || !isHeaderText(text) {
+			refuse("the option %s must be text without control characters, not %q", name, text)
+		}
+		isPlain := false
+		switch name {
+		case "delay":
+			isPlain = isPlainDuration(text, 0)
+		case "every", "timeout", "ttl":
+			isPlain = isPlainDuration(text, 100*time.Millisecond) // the shortest interval of a recurring message
+		case "retention":
+			isPlain = isPlainDuration(text, time.Millisecond) || plainSize.MatchString(text)
+		case "name":
+			isPlain = text != "" && text != "alarm" && len(text) <= 256
+		case "max_attempts", "on_dead": // these come from the programmer
+			isPlain = true
+		}
+		isDoubtful = isDoubtful || !isPlain
+	}
+	return isDoubtful
+}
+
+func isPlainDuration(text string, least time.Duration) bool {
+	if !plainDuration.MatchString(text) {
+		return false
+	} else if days, err := strconv.Atoi(strings.TrimSuffix(text, "d")); err == nil {
+		return time.Duration(days)*24*time.Hour >= least
+	}
+	duration, err := time.ParseDuration(text)
+	return err == nil && duration >= least
+}
+
+func isHeaderText(text string) bool {
+	return strings.IndexFunc(text, func(character rune) bool { return character < ' ' || character == 0x7f }) < 0
+}
+
+// apply makes the call of the API that equals the effect.
+func (e Effect) apply(key, chain string, header http.Header) error {
+	for member, option := range e {
+		if name := optionHeaders["send"][member] + optionHeaders["append"][member]; name != "" {
+			header.Set(name, fmt.Sprint(option)) // even an empty one, which ringside must see to refuse it
+		}
+	}
+	body, _ := e["json"].(json.RawMessage)
+	if text, ok := e["text"].(string); ok {
+		body = []byte(text)
+		header.Set("Content-Type", "text/plain")
+		if kind, ok := e["type"].(string); ok {
+			header.Set("Content-Type", kind)
+		}
+	} else if data, ok := e["base64"].([]byte); ok {
+		body = data
+		header.Set("Content-Type", "application/octet-stream")
+	}
+	if receiver, ok := e["send"].(string); ok {
+		return change("POST", pathOf("send", receiver, "")+e["path"].(string), chain, body, header)
+	} else if stream, ok := e["append"].(string); ok {
+		return change("POST", pathOf("stream", key, stream), chain, body, header)
+	} else if stream, ok := e["close"].(string); ok {
+		return change("POST", pathOf("stream", key, stream), chain, nil, fields{"Stream-Closed": "true", "Content-Type": "application/json"}.header())
+	} else if socket, ok := e["socket"].(string); ok || e["broadcast"] == true {
+		path := pathOf("sockets", key, socket)
+		if other, ok := e["except"].(string); ok {
+			path += "?except=" + escape(other)
+		}
+		return change("POST", path, chain, body, header)
+	} else if socket, ok := e["disconnect"].(string); ok || e["disconnect"] == true {
+		query := fmt.Sprintf("?code=%d", e["code"])
+		if reason := e["reason"].(string); reason != "" {
+			query += "&reason=" + escape(reason)
+		}
+		if other, ok := e["except"].(string); ok {
+			query += "&except=" + escape(other)
+		}
+		return change("DELETE", pathOf("sockets", key, socket)+query, chain, nil, nil)
+	}
+	path := pathOf("messages", key, e["cancel"].(string))
+	if receiver, ok := e["receiver"].(string); ok {
+		path += "?receiver=" + escape(receiver)
+	}
+	err := change("DELETE", path, chain, nil, nil)
+	if e["if_exists"] == true {
+		return except(err, "not_found")
+	}
+	return err
+}

@@ -1,0 +1,178 @@
+// Effects: how they are built, buffered until the response, and sent as API calls when they can't wait or don't fit.
+"use strict";
+const {setTimeout: sleep} = require("node:timers/promises");
+const {RingsideError, call, neverConnected, pathOf} = require("./api.js");
+const {bytesOf, checkPath, checkText} = require("./arguments.js");
+const {ascii, escapeNonAscii, stringify} = require("./json.js");
+
+const EFFECTS_BYTES = 32768; // what ringside accepts in the headers of a response
+const START_MILLISECONDS = 10000;
+const SEND_HEADERS = {
+  name: "Ringside-Name", delay: "Ringside-Delay", every: "Ringside-Every", cron: "Ringside-Cron",
+  timeout: "Ringside-Timeout", max_attempts: "Ringside-Max-Attempts", on_dead: "Ringside-On-Dead",
+};
+const STREAM_HEADERS = {ttl: "Stream-TTL", expires_at: "Stream-Expires-At", retention: "Ringside-Retention"};
+// The options that often come from a user or a model, and the values of each that ringside is certain to accept.
+const DURATION = /^([1-9]\d{2,6}ms|[1-9]\d{0,6}(\.\d{1,3})?[sm]|[1-9]\d{0,3}[hd])$/, NOTHING = /(?!)/;
+const PLAINLY_VALID = Object.entries({
+  name: /^(?!alarm$)([ -~]{1,256}|\P{Cc}{1,64})$/u, delay: DURATION, every: DURATION, timeout: DURATION, cron: NOTHING,
+  ttl: DURATION, expires_at: NOTHING, retention: /^[1-9]\d{0,2}([KM]iB|[smhd])$/,
+});
+const DONE = Promise.resolve(), ignore = () => {};
+
+// A promise that knows whether anything waits for it. If nothing does, its failure has to fail the turn instead.
+class Outcome extends Promise {
+  static [Symbol.species] = Promise;
+  isObserved = false;
+
+  then(...callbacks) {
+    this.isObserved = true;
+    return super.then(...callbacks);
+  }
+}
+
+// The effects of one turn. Item changes are kept apart, because their order relative to the others makes no difference.
+class Effects {
+  buffered = [];
+  #itemChanges = []; // as JSON text
+  #key; // undefined while there's no turn that a call could join
+  #chain;
+  #sending; // the API calls in flight, which run one after another. It stays rejected if a change may have been lost
+  #refusals = [];
+
+  connect(key, chain) {
+    this.#key = key;
+    this.#chain = chain;
+  }
+
+  // ringside checks a header's effects only after the handler has returned. So an effect with doubtful options is sent as a call
+  // instead, and the promise rejects if ringside refuses it. Earlier effects are sent first, because the header is applied last.
+  add(effect) {
+    if (this.#key === undefined || PLAINLY_VALID.every(([option, valid]) => effect[option] === undefined || valid.test(effect[option]))) {
+      this.buffered.push(effect);
+      return DONE;
+    }
+    for (const earlier of this.buffered.splice(0)) this.#enqueue(() => apply(earlier, this.#key, this.#chain));
+    const applied = (this.#sending ?? DONE).then(() => apply(effect, this.#key, this.#chain));
+    const outcome = new Outcome((resolve, reject) => applied.then(resolve, reject));
+    Promise.prototype.then.call(outcome, undefined, ignore); // an unhandled rejection would end the process
+    this.#enqueue(() => applied.catch((error) => {
+      const changedNothing = error instanceof RingsideError ? error.apiStatus < 500 : error instanceof TypeError; // it was never sent
+      if (!changedNothing) throw error;
+      this.#refusals.push({outcome, error});
+    }));
+    return outcome;
+  }
+
+  addItemChange(text) {
+    this.#itemChanges.push(text);
+  }
+
+  // Returns a promise if a read has to wait for changes to reach ringside.
+  flushItems() {
+    if (this.#itemChanges.length) this.#enqueue(this.#postOfItems());
+    return this.#sending;
+  }
+
+  // Returns the text for Ringside-Effects, which may be empty, and the API calls that must succeed before the response is sent.
+  finish() {
+    const calls = this.#sending || this.#refusals.length ? [() => this.#confirm()] : [];
+    const texts = this.buffered.map(ascii);
+    // ringside applies the header after the calls, so the header gets the last effects.
+    let first = texts.length, size = 1;
+    while (first && size + texts[first - 1].length + 1 <= EFFECTS_BYTES) size += texts[--first].length + 1;
+    for (const effect of this.buffered.slice(0, first)) calls.push(() => apply(effect, this.#key, this.#chain));
+    const inHeader = texts.slice(first);
+    if (this.#itemChanges.length) {
+      const json = this.#itemChanges.join(), text = json.length > EFFECTS_BYTES ? json : escapeNonAscii(json);
+      if (size + text.length + 1 <= EFFECTS_BYTES) inHeader.push(text);
+      else calls.push(this.#postOfItems());
+      this.#itemChanges = []; // a read after the response must not send them again
+    }
+    return {header: inHeader.length ? `[${inHeader.join()}]` : "", calls};
+  }
+
+  #postOfItems() {
+    const body = Buffer.from(`[${this.#itemChanges.splice(0).join()}]`);
+    return () => call("POST", pathOf("items", this.#key), this.#chain, {body});
+  }
+
+  #enqueue(task) {
+    const sending = this.#sending = (this.#sending ?? DONE).then(task);
+    sending.then(() => {
+      if (this.#sending === sending) this.#sending = undefined;
+    }, ignore);
+  }
+
+  async #confirm() {
+    await this.#sending;
+    const unseen = this.#refusals.find(({outcome}) => !outcome.isObserved);
+    if (unseen) throw unseen.error;
+  }
+}
+
+async function send(key, path, body, options) {
+  for (const deadline = Date.now() + START_MILLISECONDS; ; await sleep(100)) {
+    try {
+      return void await apply(message(key, path, body, options));
+    } catch (error) {
+      if (!neverConnected(error) || Date.now() > deadline) throw error;
+    }
+  }
+}
+
+// Turns options such as maxAttempts into members of an effect such as max_attempts.
+function members(options, known) {
+  return Object.fromEntries(Object.entries(options ?? {}).map(([name, option]) => {
+    const member = name.replace(/[A-Z]/g, (letter) => "_" + letter.toLowerCase());
+    if (!Object.hasOwn(known, member)) throw new TypeError(`unknown option: ${name}`);
+    return [member, option === "" ? undefined : option ?? undefined];
+  }));
+}
+
+function message(key, path, body, options) {
+  checkPath(path);
+  return {send: key, path, json: body ?? undefined, ...members(options, SEND_HEADERS)};
+}
+
+function frame(data, event) {
+  if (typeof data === "string") checkText(data, "the text");
+  if (event) {
+    if (/[\r\n]/.test(event)) throw new TypeError("an event name cannot contain a line break");
+    const lines = (typeof data === "string" ? data : stringify(data ?? null)).split(/\r\n|\r|\n/);
+    return {text: `event: ${event}\n${lines.map((line) => `data: ${line}\n`).join("")}\n`, type: "text/event-stream"};
+  }
+  const bytes = bytesOf(data);
+  if (bytes) return {base64: bytes.toString("base64")};
+  return typeof data === "string" ? {text: data} : {json: data ?? null};
+}
+
+function socketId(socket) {
+  if (!socket || typeof socket !== "string") throw new TypeError("the socket id is missing"); // a call of the API without an id would reach all sockets
+  return socket;
+}
+
+// Makes the call of the API that equals an effect. `options` are those of `call`.
+function apply(effect, key, chain, options = {}) {
+  const request = (method, path, more) => call(method, path, chain, {...options, ...more, headers: {...options.headers, ...more?.headers}});
+  const headersOf = (names) => Object.fromEntries(Object.entries(names).map(([member, name]) => [name, effect[member]]));
+  if ("send" in effect) return request("POST", pathOf("send", effect.send) + effect.path, {json: effect.json, headers: headersOf(SEND_HEADERS)});
+  if ("append" in effect) return request("POST", pathOf("stream", key, effect.append), {json: effect.json, headers: headersOf(STREAM_HEADERS)});
+  const closing = {"Stream-Closed": "true", "Content-Type": "application/json"};
+  if ("close" in effect) return request("POST", pathOf("stream", key, effect.close), {headers: closing});
+  if ("broadcast" in effect || "socket" in effect) {
+    const path = pathOf("sockets", key, effect.socket) + (effect.except ? `?except=${encodeURIComponent(effect.except)}` : "");
+    if ("json" in effect) return request("POST", path, {json: effect.json});
+    if ("text" in effect) return request("POST", path, {body: Buffer.from(effect.text), headers: {"Content-Type": effect.type ?? "text/plain"}});
+    return request("POST", path, {body: Buffer.from(effect.base64, "base64"), headers: {"Content-Type": "application/octet-stream"}});
+  }
+  if ("disconnect" in effect) {
+    const query = ["code", "reason", "except"].filter((name) => effect[name] !== undefined && effect[name] !== "")
+      .map((name) => `${name}=${encodeURIComponent(effect[name])}`).join("&");
+    return request("DELETE", `${pathOf("sockets", key, effect.disconnect === true ? "" : effect.disconnect)}?${query}`);
+  }
+  const query = effect.receiver ? `?receiver=${encodeURIComponent(effect.receiver)}` : "";
+  return request("DELETE", pathOf("messages", key, effect.cancel) + query, {accepted: effect.if_exists ? "not_found" : undefined});
+}
+
+module.exports = {Effects, STREAM_HEADERS, apply, frame, members, message, send, socketId};

@@ -1,0 +1,132 @@
+"""Effects in the form of the Ringside-Effects header, and the API calls that are equivalent to them."""
+import base64
+import re
+import time
+from collections.abc import Mapping
+from typing import Any, TypedDict, Unpack
+
+from . import _api as api
+from ._json import to_utf8
+
+Effect = dict[str, Any]
+
+_HEADERS = {"name": "Ringside-Name", "delay": "Ringside-Delay", "every": "Ringside-Every", "cron": "Ringside-Cron",
+            "timeout": "Ringside-Timeout", "max_attempts": "Ringside-Max-Attempts", "on_dead": "Ringside-On-Dead",
+            "ttl": "Stream-TTL", "expires_at": "Stream-Expires-At", "retention": "Ringside-Retention"}
+_MILLISECONDS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
+_CENTURY = 36_500 * _MILLISECONDS["d"]
+
+
+class SendOptions(TypedDict, total=False):
+    name: str  # replaces the message with this name and receiver, and lets `cancel` find it
+    delay: str  # "30s", or a time of RFC 3339
+    every: str  # "24h"
+    cron: str  # "0 2 * * * Europe/Berlin"
+    timeout: str  # of each attempt: "10m"
+    max_attempts: int
+    on_dead: str  # a path of the sender, which gets a message if this one dies
+
+
+class StreamOptions(TypedDict, total=False):
+    """They apply only if the append creates the stream."""
+    ttl: str  # deletes the stream after this long without a read or an append, such as "1h"
+    expires_at: str  # RFC 3339
+    retention: str  # "1MiB", "7d" or "1MiB, 7d"
+
+
+def send(key: str, path: str, body: Any = None, **options: Unpack[SendOptions]) -> None:
+    """Stores a message outside any turn, and blocks until then. Waits up to 10 seconds for a ringside that is starting."""
+    deadline = time.monotonic() + api.RETRY_SECONDS
+    while True:
+        try:
+            return apply(message(key, path, body, options), "", None)
+        except (ConnectionRefusedError, FileNotFoundError):
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(0.1)
+
+
+def entries_of(data: Any) -> list[Any]:
+    return list(data) if isinstance(data, (list, tuple)) else [data]
+
+
+def known_options(options: Mapping[str, Any], kind: type) -> dict[str, Any]:
+    if unknown := options.keys() - kind.__annotations__.keys():
+        raise TypeError(f"unknown options: {sorted(unknown)}")
+    return {name: option for name, option in options.items() if option not in (None, "")}
+
+
+def message(key: str, path: str, body: Any, options: SendOptions) -> Effect:
+    api.check_path(path)
+    return {"send": key, "path": path, **({} if body is None else {"json": body}), **known_options(options, SendOptions)}
+
+
+def frame(data: Any, event: str) -> dict[str, Any]:
+    if isinstance(data, str):
+        data.encode()  # raises for half a surrogate pair, which a text frame cannot carry
+    if event:
+        if re.search(r"[\r\n]", event):
+            raise ValueError("an event name cannot contain a line break")
+        lines = re.split(r"\r\n|\r|\n", data if isinstance(data, str) else to_utf8(data).decode())
+        return {"text": f"event: {event}\n" + "".join(f"data: {line}\n" for line in lines) + "\n", "type": "text/event-stream"}
+    if isinstance(data, (bytes, bytearray, memoryview)):
+        return {"base64": base64.b64encode(data).decode()}
+    return {"text" if isinstance(data, str) else "json": data}
+
+
+def socket_id(socket: str) -> str:
+    if not socket or not isinstance(socket, str):  # a call of the API without an id would reach all sockets
+        raise ValueError("the socket id is missing")
+    return socket
+
+
+def is_plainly_valid(effect: Effect) -> bool:
+    """Whether ringside is sure to accept those of the effect's options that often come from a user or a model.
+
+    It accepts much more, such as cron expressions and times, but only ringside can tell whether those are valid.
+    """
+    if "send" in effect:
+        name = str(effect.get("name", ""))
+        return ("cron" not in effect and _is_duration(effect.get("delay", "0s"), 0)
+                and all(_is_duration(effect[option], 100) for option in ("every", "timeout") if option in effect)
+                and name != "alarm" and name.isprintable() and len(name.encode()) <= 256)
+    if "append" in effect:
+        retention = str(effect.get("retention", "1d"))
+        return ("expires_at" not in effect and _is_duration(effect.get("ttl", "1d"), 1)
+                and (_is_duration(retention, 1) or bool(re.fullmatch(r"[1-9][0-9]{0,2}[KM]iB", retention))))
+    if "disconnect" in effect:
+        return (effect["code"] == 1000 or effect["code"] in range(3000, 5000)) and len(effect["reason"].encode()) <= 123
+    return True
+
+
+def _is_duration(option: object, least_milliseconds: int) -> bool:
+    match = re.fullmatch(r"(0|[1-9][0-9]{0,12})(ms|s|m|h|d)", str(option))
+    return match is not None and least_milliseconds <= int(match[1]) * _MILLISECONDS[match[2]] <= _CENTURY
+
+
+def apply(effect: Effect, key: str, chain: str | None, *, is_live: bool = False) -> None:
+    """Makes the API call that is equivalent to an effect of `key`."""
+    headers = {header: str(effect[name]) for name, header in _HEADERS.items() if name in effect}
+    if is_live:
+        headers["Ringside-Live"] = "true"
+    body = to_utf8(effect["json"]) if "json" in effect else b""
+    if "text" in effect:
+        body, headers["Content-Type"] = effect["text"].encode(), effect.get("type", "text/plain")
+    elif "base64" in effect:
+        body, headers["Content-Type"] = base64.b64decode(effect["base64"]), "application/octet-stream"
+    if "send" in effect:
+        api.call("POST", api.path("send", effect["send"]) + effect["path"], chain, body, headers)
+    elif "append" in effect:
+        api.call("POST", api.path("stream", key, effect["append"]), chain, body, headers)
+    elif "close" in effect:
+        api.call("POST", api.path("stream", key, effect["close"]), chain, headers={"Stream-Closed": "true", "Content-Type": "application/json"})
+    elif "broadcast" in effect:
+        api.call("POST", api.path("sockets", key) + api.query(**{"except": effect.get("except")}), chain, body, headers)
+    elif "socket" in effect:
+        api.call("POST", api.path("sockets", key, effect["socket"]), chain, body, headers, accepted="not_found")
+    elif "disconnect" in effect:
+        query = api.query(code=effect["code"], reason=effect["reason"] or None, **{"except": effect.get("except")})
+        api.call("DELETE", api.path("sockets", key, "" if effect["disconnect"] is True else effect["disconnect"]) + query, chain)
+    else:
+        api.call("DELETE", api.path("messages", key, effect["cancel"]) + api.query(receiver=effect.get("receiver")), chain,
+                 accepted="not_found" if effect["if_exists"] else None)
