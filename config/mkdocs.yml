@@ -55,6 +55,7 @@ nav:
       - concepts/turns.md
       - concepts/routes.md
       - concepts/effects.md
+      - concepts/items.md
       - concepts/jobs.md
       - concepts/streams.md
       - concepts/sockets.md
@@ -100,6 +101,7 @@ nav:
       - reference/metrics.md
       - reference/headers.md
       - reference/turns.md
+      - reference/items.md
       - reference/jobs.md
       - reference/streams.md
       - reference/sockets.md

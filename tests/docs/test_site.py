@@ -31,6 +31,7 @@ FIRST_RESULTS = {
     "concepts/guarantees": ["exactly-once", "at-least-once"],
     "concepts/jobs": ["backoff", "dead-letter", "poison message", "cron"],
     "concepts/effects": ["transactional outbox"],
+    "concepts/items": ["secondary index"],
     "concepts/ring": ["consistent hashing", "virtual actor"],
     "how-to/idempotency": ["idempotency"],
     "how-to/sticky-sessions": ["sticky sessions"],

@@ -70,7 +70,8 @@ class Model:
 
 class ExampleApp(ClusterTest):
     def start_example(self, example, command):
-        """`command` is a shell's, and can be replaced in `self.command` before a deploy."""
+        """`example` is the folder with app.yaml, absolute or in config/examples. `command` is a shell's, and can be replaced in
+        `self.command` before a deploy."""
         self.command, self.store, self.hosts = command, f"file:{self.folder}/state.db", self.cluster.hosts
         for name in "abc":
             port = free_port()
@@ -85,6 +86,11 @@ class ExampleApp(ClusterTest):
         self.model = Model(self)
         self.start_example("agent", f"PYTHONPATH='{path}' no_proxy='*' MODEL=openai-chat:fake OPENAI_API_KEY=none "
                                     f"OPENAI_BASE_URL=http://{self.model.address} {sys.executable} -B -m uvicorn app:app --port $1")
+
+    def node_command(self, file):
+        """Returns a command that runs the file where it can require the library."""
+        (self.folder / "ringside").symlink_to(CLIENTS / "javascript")
+        return f"NODE_PATH={self.folder} node '{file}'"
 
     def launch(self, *hosts):
         for host in hosts:

@@ -1,18 +1,25 @@
-"""The agent, the saga and the growing conversation of config/examples, through kills and deploys. tests/browser has the agent's page."""
+"""The examples that use a library, and an app whose value grows to its limit, through kills and deploys. tests/browser has their pages."""
 import collections
 import contextlib
 import http.client
 import itertools
 import json
+import os
+import pathlib
+import random
 import re
 import shutil
 import signal
 import subprocess
+import sys
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from urllib.parse import quote
 
 from example_apps import CLIENTS, EXAMPLES, WAIT_SECONDS, ExampleApp
+import peers
+from socket_case import Closed, WebSocket
 from support import run
 
 
@@ -31,7 +38,7 @@ def marked_lines(file):
 class Lines(unittest.TestCase):
     def test_the_guide_has_the_numbers_of_marked_lines(self):
         guide = (EXAMPLES.parent / "guide" / "how-to" / "libraries.md").read_text(encoding="utf-8")
-        for file in ("agent/app.py", "saga/main.go", "talks/app.js"):
+        for file in ("agent/app.py", "saga/main.go", "whiteboard/app.js"):
             self.assertIn(f"{file}) | {marked_lines(file)} |", guide)
 
     def test_planning_poker_has_at_most_ten_marked_lines(self):
@@ -158,6 +165,97 @@ class Saga(ExampleApp):
         self.assertEqual(value("stock:tea"), {"Free": 700, "Held": {}})
 
 
+class Leaderboard(ExampleApp):
+    def submit(self, player, score):
+        return self.ask("PUT", f"/boards/b/players/{quote(player)}", json.dumps(score), {"Content-Type": "application/json"})
+
+    def check_ranks(self, best):
+        order = sorted(best, key=lambda player: (-best[player], player))
+        rows = [{"rank": rank, "player": player, "score": best[player]} for rank, player in enumerate(order, 1)]
+        self.assertEqual(self.ask("GET", "/boards/b/top").json(), rows[:10])
+        self.assertEqual(self.ask("GET", "/boards/b/top?limit=100").json(), rows)
+        for index, player in enumerate(order):
+            self.assertEqual(self.ask("GET", f"/boards/b/players/{quote(player)}").json(),
+                             {"rank": index + 1, "around": rows[max(index - 2, 0):index + 3]})
+        self.assertEqual(self.api("/v1/items/board:b?count=true").json(), {"count": 2 * len(best)})
+
+    def test_ranks_match_the_best_scores_after_concurrent_updates_and_a_kill(self):
+        def submit_until_stored(player, score):
+            def is_stored():
+                with contextlib.suppress(OSError, http.client.HTTPException):
+                    return self.submit(player, score).status == 200
+
+            self.wait(is_stored, f"the score of {player} is stored")
+
+        path = os.pathsep.join(map(str, [peers.need("libraries/python"), CLIENTS / "python", EXAMPLES / "leaderboard"]))
+        self.start_example("leaderboard", f"PYTHONPATH='{path}' {sys.executable} -B -m uvicorn app:app --port $1")
+        self.check_ranks({})
+
+        # Few distinct scores make ties, and their different lengths need the padding.
+        rng, players = random.Random(1), ["ann", "ann b", "Zoë", "a+b&c", *(f"p{number}" for number in range(20))]
+        scores = [(rng.choice(players), rng.choice([0, 7, 9, 10, 85, 100, 2000])) for _ in range(120)]
+        scores += [("first", 999_999_999), ("last", 0)]
+        owner = self.owner("board:b")
+        with ThreadPoolExecutor(4) as pool:
+            submitted = [pool.submit(submit_until_stored, *each) for each in scores]
+            submitted[40].result()
+            owner.kill()
+            for each in submitted:
+                each.result()
+        best = dict(sorted(scores))  # each player's highest score comes last
+        self.check_ranks(best)
+
+        for player, score in (("ann", -1), ("ann", 10**9), ("ann", "many"), ("x" * 65, 1)):
+            self.assertEqual(self.submit(player, score).status, 422, (player, score))
+        self.assertEqual(self.submit("first", 5).json(), {"best": 999_999_999})
+        self.assertEqual([self.ask(method, "/boards/b/players/first").status for method in ("DELETE", "DELETE", "GET")], [204, 404, 404])
+        del best["first"]
+        self.check_ranks(best)
+
+
+@unittest.skipUnless(shutil.which("node"), "node is missing here")
+class Whiteboard(ExampleApp):
+    SHAPE = {"kind": "box", "colour": "#000000", "x": 1, "y": 2, "width": 3, "height": 4}
+
+    def join(self):
+        socket = WebSocket(self, self.entry.ingress_port, "/boards/b/ws")
+        self.assertEqual(socket.response(), (101, None))
+        self.assertEqual(json.loads(socket.next()), {"type": "reload"})
+        return socket
+
+    def shapes(self):
+        return {item["name"]: item["json"] for item in self.api("/v1/items/board:b").json()["items"]}
+
+    def alarms(self):
+        return [row["key"] for row in self.api("/v1/state").json()["keys"] if "alarm" in row]
+
+    def fire_alarm(self):
+        self.wait(self.alarms, "a visitor who left has set the alarm")
+        self.entry.get("/v1/state/board:b", method="PUT", body="0", headers={"Ringside-Alarm": "0s"})
+        self.wait(lambda: not self.alarms(), "the alarm has been handled")
+
+    def test_invalid_edits_are_refused_and_only_an_abandoned_board_is_deleted(self):
+        self.start_example("whiteboard", self.node_command(EXAMPLES / "whiteboard" / "app.js"))
+        ann, put = self.join(), {"type": "put", "id": "a", "shape": self.SHAPE}
+        ann.send(json.dumps({**put, "shape": {**self.SHAPE, "unknown": 1}}))
+        self.assertEqual(json.loads(ann.next()), put)
+
+        invalid = [None, {"type": "load", "after": 1}, {"type": "delete"}, {**put, "id": ""}, {**put, "shape": None},
+                   *({**put, "shape": {**self.SHAPE, **field}} for field in ({"width": 0}, {"x": "1"}, {"colour": "url(x)"}, {"kind": "star"}))]
+        for text in ["{", *map(json.dumps, invalid)]:
+            socket = self.join()
+            socket.send(text)
+            self.assertIsInstance(socket.next(), Closed, text)
+            socket.vanish()
+        self.wait(lambda: len(self.api("/v1/sockets/board:b").json()["sockets"]) == 1, "only Ann is left")
+        self.fire_alarm()
+        self.assertEqual(self.shapes(), {"shape/a": self.SHAPE})
+
+        ann.vanish()
+        self.fire_alarm()
+        self.assertEqual(self.shapes(), {})
+
+
 @unittest.skipUnless(shutil.which("node"), "node is missing here")
 class Talks(ExampleApp):
     def post(self, talk, lines):
@@ -185,9 +283,9 @@ class Talks(ExampleApp):
         self.check_lines(self.lines)
 
     def test_no_line_is_lost_while_a_conversation_grows_and_changes_its_form(self):
-        (self.folder / "ringside").symlink_to(CLIENTS / "javascript")
-        self.node, self.lines = f"NODE_PATH={self.folder} node '{EXAMPLES}/talks/app.js'", collections.defaultdict(list)
-        self.start_example("talks", self.node)
+        talks = pathlib.Path(__file__).resolve().parent / "libraries" / "talks"
+        self.node, self.lines = self.node_command(talks / "app.cjs"), collections.defaultdict(list)
+        self.start_example(talks, self.node)
         self.post("cyrillic", ["ж" * 100] * 50)
         self.post("latin", ["a" * 100] * 50 + ["x" * 50_000] * 20)
         self.assertEqual(self.ask("POST", "/talks/latin", "x" * 50_000).body, b"state_too_large")

@@ -7,7 +7,6 @@ after three missed heartbeats), for 10 minutes, with a restart of each member an
 """
 import http.client
 import itertools
-import json
 import os
 import random
 import re
@@ -220,28 +219,6 @@ class Examples(ExampleTest):
         players.end()
         self.assertEqual(players.errors, [])
         print(f"[{rate:,.0f} heartbeats per second, {players.looks:,} looks at players, {len(players.late)} late] ", end="", flush=True)
-
-    @unittest.skipUnless(shutil.which("ruby"), "ruby is missing here")
-    def test_a_cart_and_its_limit_are_the_same_through_all_members(self):
-        limit, window = 20, 10
-        hosts = self.start("ruby", "cart.rb", LIMIT=limit, WINDOW=window)
-        clients = [Client(hosts, number) for number in range(3)]
-        began, items = time.time(), {}
-        for number, client in enumerate(clients * 2):
-            items[f"tea {number}"] = number + 1
-            self.assertEqual(client.request("PUT", "user:42", f"/cart/tea%20{number}", str(number + 1))[0], 200)
-        self.owner("user:42").kill()
-        for client in clients:
-            self.assertEqual(json.loads(client.request("GET", "user:42", "/cart")[1]), items)
-
-        changes = itertools.cycle(clients)
-        accepted = len(items)
-        while next(changes).request("PUT", "user:42", "/cart/milk", "1", wanted=[200, 429])[0] == 200:
-            accepted += 1
-            self.assertLessEqual(accepted, limit + 1 + (time.time() - began) * limit / window)
-        self.assertEqual(clients[0].request("PUT", "user:43", "/cart/milk", "1")[0], 200)
-        wait_until(lambda: next(changes).request("PUT", "user:42", "/cart/milk", "2")[0] == 200, WAIT_SECONDS, "changes are accepted again")
-        self.assertEqual(json.loads(clients[0].request("GET", "user:42", "/cart")[1]), {**items, "milk": 2})
 
     def test_a_bank_keeps_its_money_after_the_death_of_a_host(self):
         self.check_bank(self.start("python3", "bank.py"))

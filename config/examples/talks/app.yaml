@@ -1,3 +1,0 @@
-listen: {ingress: ["127.0.0.1:8080"]}
-routes:
-  - {match: "/talks/{id}", key: "talk:{id}"}
