@@ -159,10 +159,7 @@ void restore_keys(const Context& cli) {
   std::set<std::string> found, others;  // `others`: keys for which the backup has nothing to restore
   const auto add = [&](const std::string& key) {
     const keys::Row row = backup.row(key);
-    const auto has_data = [&](const RestoredPart& each) {
-      const keys::Part* part = row.parts.find(each.part);
-      return part && part->lasts_until() > backup.now();
-    };
+    const auto has_data = [&](const RestoredPart& each) { return each.has_data(backup, key, row); };
     (row.value || std::ranges::any_of(parts, has_data) ? found : others).insert(key);
   };
   if (prefix) {
@@ -174,7 +171,7 @@ void restore_keys(const Context& cli) {
   }
   if (cli.has("--replace")) found.merge(others);
   if (found.empty())
-    throw Stop(not_found, "the backup has no state or streams for " +
+    throw Stop(not_found, "the backup has nothing to restore for " +
                               std::string(prefix ? "a key that begins with " : "the key ") + quote(wanted) +
                               "; nothing was changed");
 
@@ -196,7 +193,7 @@ void restore_keys(const Context& cli) {
   cli.err << "restored " << plural(restored, "key") << "\n";
   if (!others.empty())
     cli.err << "left " << plural(others.size(), "key")
-            << " that the backup doesn't contain; use --replace to delete their state and streams\n";
+            << " that the backup doesn't contain; use --replace to delete their data\n";
 }
 
 void renew_store(const Context& cli) {

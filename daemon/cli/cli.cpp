@@ -80,7 +80,7 @@ show which member owns a key, now or in the past
       --at TIME               show the owner at a past time, and why it changed: 10m (ago) or 2026-01-02T03:04:05Z
 )"},
     Command{.run = inspect, .text = R"(inspect KEY
-show a key's state, requests, recent turns, messages, streams and sockets
+show a key's stored data, requests, recent turns, messages and sockets
 
 This doesn't wait for the key's turn, so you can use it on a key that is stuck. Recent turns are only kept in memory, on
 the members that served them.
@@ -197,7 +197,8 @@ changes. Write STORE as you would in state.store. It doesn't need a running node
 move from a file to a database. It doesn't need a running node. The source can be in use unless it's on Citus, but the
 target must be idle.
 
-`restore BACKUP KEY` resets one key's state and streams in the running cluster to what the backup contains.
+`restore BACKUP KEY` resets one key's data in the running cluster to what the backup contains, except for its messages,
+alarm and stored responses. That takes several writes, so it isn't atomic: stop the key's traffic first.
 
 `renew STORE` is for a store that you've restored with the database's own tools. It makes members discard what they have
 cached, and stream readers get a 410 for offsets that the restore lost.
@@ -223,7 +224,7 @@ and fails without writing.
 
       --ttl DURATION          with set: delete the state once it has gone unchanged for this long
       --version-is VERSION    with set: write only if the key is at this version; 0 means it must have no state
-      --all                   with rm: also erase the key's messages, streams and stored responses
+      --all                   with rm: also erase the key's other data, such as messages, streams and stored responses
       --cancel-incoming       with rm: first cancel any messages that are on their way to the key
       --prefix PREFIX         with rm and restore: apply to every key with this prefix, one at a time
       --values                with ls: also show the values, which are truncated in table output

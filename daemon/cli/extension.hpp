@@ -5,7 +5,6 @@
 #include <span>
 #include <string>
 
-#include "daemon/base/type_tag.hpp"
 #include "daemon/cli/output.hpp"
 #include "daemon/keys/row.hpp"
 
@@ -16,15 +15,17 @@ class RestoreTarget;
 
 // A section of `ringside inspect`, which shows the first page of one of the feature's lists.
 struct InspectedList {
-  const char* name;        // the JSON array in the response, and the section's heading
-  std::string_view query;  // the target to GET, to which the percent-encoded key is appended
+  const char* name;          // the JSON array in the response, and the section's heading
+  std::string_view target;   // what to GET; {key} stands for the percent-encoded key
+  std::string_view command;  // the command that lists all pages when it's given the key, such as "stream ls"
   std::string (*render)(const Json& items);
 };
 
 // `ringside state restore` puts single keys back into a running cluster, so it has to go through the
 // feature's API. (`state copy` restores a whole store, and needs nothing from a feature except its tables.)
 struct RestoredPart {
-  TypeTag part;  // identifies the type of the data (keys::Part) that the feature keeps for a key
+  // Whether the backup has any of the feature's data for the key, whose row in the backup is `row`.
+  bool (*has_data)(Backup&, const std::string& key, const keys::Row& row);
   // Makes the key's live data equal to that in `row`, which may have none. Throws Stop on error.
   void (*restore)(Backup&, RestoreTarget&, const std::string& key, const keys::Row& row);
 };

@@ -17,7 +17,7 @@ void add_page(const Context& cli, Json& found, const char* section, const std::s
   for (const Json& item : page->at(section))
     if (!is_wanted || is_wanted(item)) found[section].push_back(item);
   Json& incomplete = found["incomplete"];
-  if (page->contains("next") && (incomplete.empty() || incomplete.back() != section))
+  if (!text_or(*page, "next", "").empty() && (incomplete.empty() || incomplete.back() != section))
     incomplete.push_back(section);
 }
 
@@ -46,7 +46,11 @@ void inspect(const Context& cli) {
   add_page(cli, found, "messages", "/v1/messages?limit=100&key=" + encoded);
   add_page(cli, found, "messages", "/v1/messages?limit=100&receiver=" + encoded,
            [&key](const Json& message) { return listed_key(message) != key; });
-  for (const InspectedList& list : lists) add_page(cli, found, list.name, std::string(list.query) + encoded);
+  for (const InspectedList& list : lists) {
+    constexpr std::string_view placeholder = "{key}";
+    std::string target(list.target);
+    add_page(cli, found, list.name, target.replace(target.find(placeholder), placeholder.size(), encoded));
+  }
   print(cli, found.dump(), "", [&] { return render_inspection(found, lists); });
 }
 

@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <atomic>
 #include <future>
-#include <istream>
 #include <map>
 #include <set>
 
@@ -119,15 +118,6 @@ Json list_filtered(const Context& cli) {
   return fetch_all(cli, path, "messages");
 }
 
-void confirm_cancellation(const Context& cli, std::size_t count) {
-  if (count == 1 || cli.has("--yes")) return;
-  cli.err << "Cancel " << plural(count, "message") << "? This cannot be undone. [y/N] " << std::flush;
-  std::string reply;
-  if (!std::getline(cli.in, reply)) cli.err << "\n";
-  if (reply != "y" && reply != "yes")
-    throw Stop(failed, "nothing was cancelled; use --yes to skip the confirmation");
-}
-
 void act_on_one_message(const Context& cli, const std::string& flag) {
   if (cli.words.empty())
     throw Stop(
@@ -201,7 +191,8 @@ void messages(const Context& cli) {
             << "\n";
     return;
   }
-  if (verb == Verb::cancel) confirm_cancellation(cli, listed.size());
+  if (verb == Verb::cancel && listed.size() > 1)
+    confirm_deletion(cli, "Cancel " + plural(listed.size(), "message") + "?", "nothing was cancelled");
   BulkChange(cli, verb, listed).run();
 }
 

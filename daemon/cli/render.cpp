@@ -243,18 +243,21 @@ std::string render_messages(const Json& messages) {
 
 std::string render_inspection(const Json& json, std::span<const InspectedList> of_features) {
   const Json &errors = json.at("errors"), &incomplete = json.at("incomplete");
-  const auto section = [&](const std::string& title, const char* part, std::string (*render)(const Json&)) {
+  const auto section = [&](const std::string& title, const char* part, std::string (*render)(const Json&),
+                           std::string_view command = {}) {
     const Json& items = json.at(part);
     std::string note = items.empty() ? " none" : "";
     if (std::count(incomplete.begin(), incomplete.end(), part) > 0)
-      note = " there may be more; `ringside " + title + "` lists them all";
+      note = " there may be more; `ringside " + std::string(command) + "` lists them all";
     if (errors.contains(part)) note = " unknown: " + printable(text_at(errors, part));
     return "\n" + title + ":" + note + "\n" + (items.empty() ? "" : render(items));
   };
-  std::string text =
-      render_key_summary(json) + section("running and waiting requests", "requests", render_requests) +
-      section("recent turns", "turns", render_turns) + section("messages", "messages", render_messages);
-  for (const InspectedList& list : of_features) text += section(list.name, list.name, list.render);
+  std::string text = render_key_summary(json) +
+                     section("running and waiting requests", "requests", render_requests) +
+                     section("recent turns", "turns", render_turns) +
+                     section("messages", "messages", render_messages, "messages");
+  for (const InspectedList& list : of_features)
+    text += section(list.name, list.name, list.render, list.command);
   return text;
 }
 

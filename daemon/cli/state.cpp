@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <array>
+#include <future>
+#include <istream>
 #include <set>
 
 #include "daemon/base/joined.hpp"
@@ -95,7 +97,9 @@ void remove_key(const Context& cli, const std::string& key) {
   const bool erases = cli.has("--all");
   request.method = erases ? "POST" : "DELETE";
   if (erases) request.target += "?erase=true";
-  if (const std::string report = ask_owner(cli, request); !report.empty())
+  const std::string report =
+      erases ? ask_slowly(cli, request, "erasing " + quote(key)) : ask_owner(cli, request);
+  if (!report.empty())
     cli.err << "erased " << plural(Json::parse(report).value("messages", 0U), "message") << " that "
             << quote(key) << " had not delivered\n";
 }
@@ -194,23 +198,47 @@ std::vector<std::string> subcommands_of(const Flag& flag) {
   return verbs;
 }
 
-// Rejects flags that belong to other subcommands, because ignoring them could do harm. For example, `rm
-// --version-is` would delete the state regardless of its version.
-void reject_flags_of_other_subcommands(const Context& cli, std::string_view verb) {
+}  // namespace
+
+void reject_flags_of_other_subcommands(const Context& cli, std::string_view command) {
+  const std::string& verb = cli.words.front();
   const std::vector<Command> all = commands(*cli.handlers);
-  for (const Flag& flag : std::ranges::find(all, std::string_view("state"), &Command::name)->own_flags()) {
+  for (const Flag& flag : std::ranges::find(all, command, &Command::name)->own_flags()) {
     const auto verbs = subcommands_of(flag);
     if (cli.has(flag.name) && std::ranges::find(verbs, verb) == verbs.end())
-      throw Stop(usage,
-                 flag.name + " is for " + joined(verbs, " or ") + ", not for " + quote(verb) +
-                     (flag.name == "--prefix" ? "; to list keys, use `ringside state ls PREFIX`" : ""));
+      throw Stop(usage, flag.name + " is for " + joined(verbs, " or ") + ", not for " + quote(verb) +
+                            (command == "state" && flag.name == "--prefix"
+                                 ? "; to list keys, use `ringside state ls PREFIX`"
+                                 : ""));
   }
 }
 
-}  // namespace
+void confirm_deletion(const Context& cli, const std::string& question, const std::string& otherwise) {
+  if (cli.has("--yes")) return;
+  cli.err << question << " This cannot be undone. [y/N] " << std::flush;
+  std::string reply;
+  if (!std::getline(cli.in, reply)) cli.err << "\n";
+  if (reply != "y" && reply != "yes") throw Stop(failed, otherwise + "; use --yes to skip the confirmation");
+}
 
 void expect_words(const Context& cli, std::size_t count, const std::string& form) {
   if (cli.words.size() != count + 1) throw Stop(usage, "usage: ringside state " + form);
+}
+
+std::string ask_slowly(const Context& cli, HttpRequest request, const std::string& activity) {
+  constexpr Millis timeout = std::chrono::minutes(10);
+  request.fields.emplace_back("Ringside-Timeout", print_duration(timeout));
+  // Wait longer than the node does, because its error says how far it got.
+  auto response =
+      std::async(std::launch::async, [&request, node = api_address(cli), longer = timeout + ask_timeout] {
+        return fetch(node, request, longer);
+      });
+  Progress progress(cli);
+  constexpr std::chrono::seconds interval{2};
+  for (auto waited = interval; response.wait_for(interval) == std::future_status::timeout; waited += interval)
+    progress.show(printable(activity), print_duration(waited));
+  progress.done("");
+  return body_of(response.get());
 }
 
 Json fetch_all(const Context& cli, std::string path, const char* field) {
@@ -283,7 +311,7 @@ void state(const Context& cli) {
   const auto& words = cli.words;
   const std::string& what = words.front();
   const auto prefix = cli.get("--prefix");
-  reject_flags_of_other_subcommands(cli, what);
+  reject_flags_of_other_subcommands(cli, "state");
   if (what == "get") return get_value(cli);
   if (what == "set") return set_value(cli);
   if (what == "rm") return prefix ? remove_by_prefix(cli, *prefix) : remove_named_key(cli);

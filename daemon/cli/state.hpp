@@ -1,5 +1,4 @@
-// Helpers shared by the subcommands of `ringside state`: checking arguments, listing keys, and accessing a
-// store directly.
+// Helpers shared by the commands that work on stored data, such as `ringside state`: checking arguments, listing keys, and accessing a store directly.
 //
 // Stop is the exception that ends a command with an error message and an exit code.
 #pragma once
@@ -8,7 +7,7 @@
 #include <span>
 #include <string>
 
-#include "daemon/cli/output.hpp"
+#include "daemon/cli/http_client.hpp"
 #include "daemon/store/store.hpp"
 
 namespace ringside::cli {
@@ -16,6 +15,12 @@ namespace ringside::cli {
 // Throws Stop unless exactly `count` arguments follow the subcommand. `form` is the usage to show in the
 // error.
 void expect_words(const Context&, std::size_t count, const std::string& form);
+// Throws Stop if a flag belongs to another subcommand, because ignoring it could do harm. For example, `state rm --version-is` would delete the state regardless of its version. The help of each of the command's flags must begin like "with get and ls: ".
+void reject_flags_of_other_subcommands(const Context&, std::string_view command);
+// Asks `question` unless --yes was given. Throws Stop with the message `otherwise` if the user declines.
+void confirm_deletion(const Context&, const std::string& question, const std::string& otherwise);
+// Sends a request whose duration depends on the amount of stored data, such as an erasure, and returns the response's body. Allows it ten minutes, and shows `activity` while it waits. Throws Stop as ask() does.
+std::string ask_slowly(const Context&, HttpRequest, const std::string& activity);
 // Fetches all pages of the list at `path`, and returns the items of each page's array `field`.
 [[nodiscard]] Json fetch_all(const Context&, std::string path, const char* field);
 [[nodiscard]] std::string listed_key(const Json& item);  // the decoded key of a fetch_all() item

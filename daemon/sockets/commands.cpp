@@ -50,7 +50,8 @@ list, send to or close the sockets that ringside holds
       --code N                with close: the WebSocket close code (default: 1000)
 )"},
 };
-constexpr InspectedList inspected_lists[] = {{"sockets", "/v1/sockets?limit=100&key=", render_sockets}};
+constexpr InspectedList inspected_lists[] = {
+    {"sockets", "/v1/sockets?limit=100&key={key}", "sockets", render_sockets}};
 constexpr Extension extension{commands, inspected_lists};
 
 }  // namespace

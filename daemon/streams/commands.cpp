@@ -153,6 +153,11 @@ void write_stream(Backup& backup, RestoreTarget& target, const std::string& key,
   if (stream.is_closed) send_change("POST", {{"Stream-Closed", "true"}}, {});
 }
 
+bool has_streams(Backup& backup, const std::string&, const keys::Row& row) {
+  const StreamsPtr all = streams_in(row.parts);
+  return all && all->lasts_until() > backup.now();
+}
+
 void restore_streams(Backup& backup, RestoreTarget& target, const std::string& key, const keys::Row& row) {
   const StreamsPtr stored = unexpired_streams(row, backup.now());
   // Read every stream once before deleting anything, so that a damaged backup fails early.
@@ -230,8 +235,9 @@ Leave out NAME to use the key's default stream. A JSON stream is printed as arra
       --password-file FILE    with --from: file containing the PostgreSQL password
 )"},
 };
-constexpr InspectedList inspected_lists[] = {{"streams", "/v1/streams?key=", render_streams}};
-constexpr RestoredPart restored_parts[] = {{type_tag<Streams>, restore_streams}};
+constexpr InspectedList inspected_lists[] = {
+    {"streams", "/v1/streams?key={key}", "stream ls", render_streams}};
+constexpr RestoredPart restored_parts[] = {{has_streams, restore_streams}};
 constexpr Extension extension{commands, inspected_lists, restored_parts};
 
 }  // namespace
