@@ -1,6 +1,7 @@
 #include "daemon/items/feature.hpp"
 
 #include "daemon/items/calls.hpp"
+#include "daemon/items/commands.hpp"
 #include "daemon/items/purger.hpp"
 #include "daemon/items/tables.hpp"
 #include "daemon/items/wire.hpp"
@@ -66,8 +67,12 @@ GET  /v1/items/{key}          list a key's items (?prefix=, ?start=, ?end=, ?rev
 }  // namespace
 
 const worker::Feature& feature() {
-  static const worker::Feature declaration{
-      .tables = tables(), .start = make_node, .endpoints = endpoints, .usage = usage, .effects = effects};
+  static const worker::Feature declaration{.tables = tables(),
+                                           .start = make_node,
+                                           .endpoints = endpoints,
+                                           .usage = usage,
+                                           .effects = effects,
+                                           .command_line = &command_line()};
   return declaration;
 }
 
