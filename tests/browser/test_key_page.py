@@ -64,7 +64,8 @@ class KeyPage(TwoHosts):
         routes.write_text(ROUTES)
         self.begin("-c", routes, "--listen-ingress", f"127.0.0.1:{ingress}")
         key, path, text = MARKUP + "k" * 90, "/<i>" + "p" * 60, MARKUP + "t" * 90
-        self.turn(key, json.dumps({MARKUP: text}), {"send": text, "path": path}, {"append": "<i>log", "json": 1}, path=path)
+        self.turn(key, json.dumps({MARKUP: text}), {"send": text, "path": path}, {"append": "<i>log", "json": 1},
+                  {"put": text, "text": text, "type": "text/html; a=<i>"}, path=path)
         self.turn("<i>sender", "1", {"send": key, "path": path}, {"append": "foreign", "json": 1})
         socket = WebSocket(self, ingress, f"/rooms/{quote(key)}/ws", {"X-Respond": json.dumps({"Ringside-Socket-State": text})})
         self.assertEqual(socket.response(), (101, None))
@@ -79,10 +80,13 @@ class KeyPage(TwoHosts):
         for part, shown in (("#value", f'"{MARKUP}": "{text}"'), ("#turns", f"POST {path}"), ("#turns", "socket open"), ("#outbox", path),
                             ("#outbox", f"because {text}"), ("#incoming", "<i>sender"), ("#key-streams", "<i>log"), ("#sockets", text)):
             page.shows(part, shown)
+        page.shows("#items", "text/html; a=<i>")
+        page.enter("#items summary")
+        page.shows("#items pre", text)
         self.assertNotRegex(page.text("main"), "foreign|NaN|undefined|null|false")
         self.assertEqual(page.texts("section h2"), [
-            "Value", "Running and waiting requests", "Recent turns", "Messages in its outbox", "Messages from other keys", "Streams", "Sockets",
-            "Send a GET request with this key to the app", "Place on the ring"])
+            "Value", "Running and waiting requests", "Recent turns", "Items", "Messages in its outbox", "Messages from other keys", "Streams",
+            "Sockets", "Send a GET request with this key to the app", "Place on the ring"])
         page.enter("#outbox [aria-label^=Cancel]")
         page.shows("#question", text)
         self.assertEqual(page.too_wide(), [])
@@ -140,6 +144,39 @@ class KeyPage(TwoHosts):
             file = self.folder / key
             wait_until(lambda: file.exists() and file.read_bytes() == value, WAIT_SECONDS, f"{key} is downloaded")
         self.assertEqual(page.browser.get_log("browser"), [])
+
+    def test_items_are_paged_filtered_and_opened(self):
+        self.begin()
+        names, odd = [f"item {number:02}" for number in range(12)], "é +&/../?#"
+        self.turn("k", None, *({"put": name, "text": "t" * 2001 if name == names[0] else name} for name in names),
+                  {"put": odd, "json": 12345678901234567890123}, {"put": "..", "json": 1})
+        self.turn("other", None, {"put": "own", "base64": "/wA="})
+        page = Page(self, self.host, fragment="#key=k")
+        self.wait_for(page, "#items summary", ["..", *names[:9]])
+        page.enter("#items summary")
+        page.enter("#items tr:nth-child(2) summary")
+        self.wait_for(page, "#items pre", ["A browser cannot send . or .. in a path. Use ringside items.", "t" * 2000 + "…"])
+        page.enter("#items .pages button:last-child")
+        self.wait_for(page, "#items summary", [*names[9:], odd])
+
+        page.enter("#item-prefix")
+        page.press("é +&")
+        self.wait_for(page, "#items summary", [odd])
+        page.enter("#items summary")
+        self.wait_for(page, "#items pre", ["12345678901234567890123"])
+        self.turn("k", None, {"put": odd + "2", "json": 2})
+        self.wait_for(page, "#items summary", [odd, odd + "2"])
+        self.assertEqual(page.texts("#items pre"), ["12345678901234567890123"])  # a refresh leaves it open
+        page.enter("#item-prefix")
+        page.press("x")
+        page.shows("#items", "No item has this prefix")
+
+        page.search("other")
+        self.wait_for(page, "#items summary", ["own"])
+        page.enter("#items summary")
+        page.shows("#items pre", "is not text")
+        page.search("..")
+        page.shows("#items", "A browser cannot send")
 
     def test_the_keyboard_alone_finds_a_key_and_retries_and_cancels_its_messages(self):
         self.begin()
@@ -285,13 +322,13 @@ class KeyPage(TwoHosts):
         tokens.write_text(f"read {'r' * 40}\napp {'a' * 40}\n", encoding="utf-8")
         self.begin("--api-token-file", tokens, "--listen-api", f"0.0.0.0:{public}")
         self.status = 500
-        self.turn("k", "secret", {"send": "bank", "path": "/charge", "name": "charge"}, path="/pay")
+        self.turn("k", "secret", {"send": "bank", "path": "/charge", "name": "charge"}, {"put": "secret item", "json": 1}, path="/pay")
         page = Page(self, types.SimpleNamespace(api_port=public), fragment="#key=k")
         page.shows("#token-dialog", "requires a token")
         page.press("r" * 40, Keys.ENTER)
         page.shows("#missing", "need the role app")
         page.shows("#turns", "POST /pay")
-        self.assertNotRegex(page.text("main"), "secret|No problems")
+        self.assertNotRegex(page.text("main"), "secret|No problems|Items")
         self.assertEqual(page.texts("#keys-view button"), ["Send", "Look up"])
         page.enter("#path")
         page.shows("#status", "403")
@@ -301,6 +338,7 @@ class KeyPage(TwoHosts):
         page.enter("#other-token")
         page.press("a" * 40, Keys.ENTER)
         page.shows("#value", "secret")
+        page.shows("#items", "secret item")
         page.shows("#outbox", "Retry")
         self.assertEqual(page.text("#missing"), "")
 
