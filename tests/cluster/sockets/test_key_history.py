@@ -109,4 +109,4 @@ class Roles(OwnMembers):
 
         self.assertIn("private", inspect(app))
         self.assertEqual([word for word in ("/pay", "role", "private") if word in inspect(read)], ["/pay", "role"])
-        self.assertCountEqual(json.loads(inspect(read, "-o", "json"))["errors"], ["state", "messages", "streams", "sockets"])
+        self.assertCountEqual(json.loads(inspect(read, "-o", "json"))["errors"], ["state", "messages", "streams", "sockets", "items"])
