@@ -62,43 +62,53 @@ std::int64_t as_number(std::size_t size) {
 // A read is a single statement, so that the version, the tombstones and the items are from the same moment. It
 // leaves out any content that is larger than $3.
 enum class RowKind : std::uint8_t { version, tombstone, item };
-std::string read_sql(const std::string& condition) {
-  return "SELECT CAST(0 AS bigint), NULL, NULL, '', items, CAST(0 AS bigint) FROM ringside_state" + of_key +
-         " UNION ALL SELECT 1, range_start, range_end, '', version, 0 FROM ringside_deleted_ranges" + of_key +
-         " UNION ALL SELECT * FROM (SELECT 2, name, CASE WHEN length(content) <= $3 THEN content END, type, "
-         "version, " +
-         content_size + " FROM ringside_items" + of_key + " AND " + condition + ") AS page";
+const std::string select_version_and_tombstones =
+    "SELECT CAST(0 AS bigint), NULL, NULL, '', items, CAST(0 AS bigint) FROM ringside_state" + of_key +
+    " UNION ALL SELECT 1, range_start, range_end, '', version, 0 FROM ringside_deleted_ranges" + of_key;
+const std::string select_items =
+    "SELECT 2, name, CASE WHEN length(content) <= $3 THEN content END, type, version, " + content_size +
+    " FROM ringside_items" + of_key;
+
+// `direction` is ASC or DESC.
+std::string range_sql(const std::string& direction) {
+  return select_version_and_tombstones + " UNION ALL SELECT * FROM (" + select_items +
+         " AND name >= $4 AND name < $5 ORDER BY name " + direction + " LIMIT $6) AS page";
 }
 
-// Has a fixed number of parameters, so that few statements have to be prepared. The last name fills the rest.
+// Each name has a SELECT of its own. With `name IN (...)`, PostgreSQL reads all rows of the key if most keys have few.
+std::string names_sql(std::size_t count) {
+  std::string sql = select_version_and_tombstones;
+  for (std::size_t i = 0; i < count; ++i)
+    sql += " UNION ALL " + select_items + " AND name = $" + std::to_string(i + 4);
+  return sql;
+}
+
+// Comes in a few sizes, so that few statements have to be prepared. The empty name, which no item has, fills the rest.
 template <std::size_t... slot>
 store::Answer<void> select_names(store::Sql& db, std::string_view key, std::span<const std::string> names,
                                  std::size_t largest, const store::OnRow& on_row,
                                  std::index_sequence<slot...>) {
-  static const std::string sql = [] {
-    std::string list;
-    for (std::size_t i = 0; i < sizeof...(slot); ++i) list += (i == 0 ? "$" : ", $") + std::to_string(i + 4);
-    return read_sql("name IN (" + list + ")");
-  }();
-  return db.select(sql,
-                   {store::key_text(key), ring::slice_of(key), as_number(largest),
-                    Bytes{names[std::min(slot, names.size() - 1)]}...},
+  static const std::string sql = names_sql(sizeof...(slot));
+  const auto name_at = [names](std::size_t i) {
+    return Bytes{i < names.size() ? std::string_view(names[i]) : ""};
+  };
+  return db.select(sql, {store::key_text(key), ring::slice_of(key), as_number(largest), name_at(slot)...},
                    on_row);
 }
 
 store::Answer<void> select_rows(store::Sql& db, std::string_view key, const Fetch& fetch, std::size_t rows,
                                 std::size_t largest, const store::OnRow& on_row) {
-  static const std::string upwards = read_sql("name >= $4 AND name < $5 ORDER BY name LIMIT $6"),
-                           downwards = read_sql("name >= $4 AND name < $5 ORDER BY name DESC LIMIT $6");
-  if (fetch.names.size() == 1)
-    return select_names(db, key, fetch.names, largest, on_row, std::make_index_sequence<1>());
-  if (!fetch.names.empty())
-    return select_names(db, key, fetch.names, largest, on_row,
-                        std::make_index_sequence<limits::item_names>());
-  return db.select(fetch.reverse ? downwards : upwards,
-                   {store::key_text(key), ring::slice_of(key), as_number(largest), Bytes{fetch.range.start},
-                    Bytes{fetch.range.end}, as_number(rows)},
-                   on_row);
+  static const std::string upwards = range_sql("ASC"), downwards = range_sql("DESC");
+  if (fetch.names.empty())
+    return db.select(fetch.reverse ? downwards : upwards,
+                     {store::key_text(key), ring::slice_of(key), as_number(largest), Bytes{fetch.range.start},
+                      Bytes{fetch.range.end}, as_number(rows)},
+                     on_row);
+  constexpr std::size_t few = 10;
+  const auto select = [&](auto slots) { return select_names(db, key, fetch.names, largest, on_row, slots); };
+  if (fetch.names.size() == 1) return select(std::make_index_sequence<1>());
+  if (fetch.names.size() <= few) return select(std::make_index_sequence<few>());
+  return select(std::make_index_sequence<limits::item_names>());
 }
 
 // The result of one statement.
