@@ -493,8 +493,8 @@ inline constexpr std::int64_t refusals_divisor = 16;
 // Upper bound of the option state.idempotency_max_per_key, in bytes.
 inline constexpr std::int64_t state_idempotency_max_per_key = 1 << 30;
 inline constexpr std::size_t state_lists = 64;  // most listings of keys or alarms waiting for the store
-inline constexpr std::size_t store_reads =
-    1024;                                      // most reads of requests waiting for a server's reader thread
+// The most queries of requests that wait for a server's reader thread, for one key and in total.
+inline constexpr std::size_t store_reads_per_key = 1024, store_reads = 16 * 1024;
 inline constexpr auto store_reads_time = 5ms;  // for how long those may keep the reader from loading rows
 inline constexpr auto purge_pause = 5ms;  // between two steps of a purge, so that other writes get the store
 inline constexpr int state_list = 1000;   // most keys on one page of GET /v1/state

@@ -4,6 +4,8 @@
 #include "daemon/items/purger.hpp"
 #include "daemon/items/tables.hpp"
 #include "daemon/items/wire.hpp"
+#include "daemon/security/secret.hpp"
+#include "daemon/worker/state/stored_response.hpp"
 
 namespace ringside::items {
 
@@ -13,23 +15,36 @@ void ReadCall::start(const worker::IncomingRequest& call, bool) {
   auto read = parse_read(call.key, call.http().target);
   if (!read) return refuse(std::move(read).error());
   context_.metrics.item_reads.add();
-  Overlay overlay(read->range);
-  const bool is_in_turn = join_turn(overlay);
-  scan_.emplace(std::move(*read), std::move(overlay), is_in_turn && !turn_items_);
+  begin_scan(std::move(*read));
   fetch_next();
 }
 
+void ReadCall::begin_scan(ItemRead read) {
+  Overlay overlay(read.range);
+  turn_items_.reset();
+  const bool is_in_turn = join_turn(overlay);
+  scan_.emplace(std::move(read), std::move(overlay), is_in_turn && !turn_items_);
+}
+
+// If the handler has called its own key, the turn moves on to the items that those calls have committed.
 bool ReadCall::join_turn(Overlay& overlay) {
   if (scope_.transaction_id == 0) return false;
+  keys::KeyService& service = *context_.key_service;
   const auto open = keys::Transaction::State::open;
-  return open == context_.key_service->with_turn(scope_.transaction_id, [&](keys::Transaction& turn) {
+  const auto version_of = [](const ItemsPtr& items) { return items ? items->version() : keys::Version(); };
+  return open == service.with_turn(scope_.transaction_id, [&](keys::Transaction& turn) {
     if (turn.state != open) return;
     turn_items_ = turn.snapshot.parts.get<Items>();
+    const ItemsPtr latest = service.with_key(
+        turn.key, [&turn](const keys::Table& table) { return table.find(turn.key)->row.parts.get<Items>(); });
+    if (latest && latest->follows_from(version_of(turn_items_), scope_.transaction_id))
+      turn.snapshot.parts.set(turn_items_ = latest);
+
     if (turn_items_)
       for (const auto& commit : turn_items_->unstored) overlay.add(commit->changes);
     if (turn.change) overlay.add(turn.change->operations.of<ItemChange>());
     if (turn.preconditions.of<ItemsWereRead>().empty())
-      turn.preconditions.add(ItemsWereRead{turn_items_ ? turn_items_->version() : keys::Version()});
+      turn.preconditions.add(ItemsWereRead{version_of(turn_items_)});
   });
 }
 
@@ -48,6 +63,10 @@ void ReadCall::fetch_next() {
 void ReadCall::on_rows(Fetched fetched) {
   const std::string& key = request().key;
   if (turn_items_ && fetched.version && !turn_items_->builds_on(*fetched.version)) {
+    const keys::Version seen = turn_items_->version();
+    begin_scan(scan_->read());
+    if (!turn_items_ || turn_items_->version() != seen)
+      return fetch_next();  // the turn has moved on, or ended
     context_.key_service->with_key(key,
                                    [&](keys::Table& table) { table.mark_stale(key, scope_.transaction_id); });
     cancel();
@@ -98,12 +117,15 @@ void ChangeCall::start(const worker::IncomingRequest& call, bool end) {
   if (end) send_end({});
 }
 
+// An oversized PUT is parsed with the body that has arrived so far, for an error that names the item.
 void ChangeCall::send_body(std::string_view) {
-  if (is_active() && !is_replying() && request_body().received() > limits::item_batch_bytes)
+  if (!is_active() || is_replying()) return;
+  if (names_one_item(request().http().target) && request_body().received() > limits::item_bytes)
+    return send_end({});
+  if (request_body().received() > limits::item_batch_bytes)
     refuse({.code = api::Code::body_too_large,
-            .detail = "an item is limited to " + print_size(limits::item_bytes) +
-                      ", and the body of a POST to " + print_size(limits::item_batch_bytes),
-            .remedy = "Split the data into several items or calls."});
+            .detail = "the body is larger than the limit of " + print_size(limits::item_batch_bytes),
+            .remedy = "Send the changes in several calls."});
 }
 
 void ChangeCall::send_end(const http::Trailers&) {
@@ -120,19 +142,48 @@ void ChangeCall::send_end(const http::Trailers&) {
                    .remedy = "Send them in several calls."});
   }
 
-  const int status = scope_.transaction_id != 0 ? 202 : 204;
-  if (changes_.empty()) return reply_text(status);
-  const auto on_end = [this, status, count = used.count](const worker::RowEdit::End& end) {
-    if (end && !row_edit_.earlier()) context_.metrics.item_changes.add(count);
-    cancel();
-    end ? reply_text(status) : refuse(end.error());
-  };
-  row_edit_.start(call.key, worker::RowEdit::Kind::change,
-                  [this](const keys::StateSnapshot&) { return keys::Change{.operations = changes_}; }, on_end,
-                  {.turn = scope_.transaction_id,
-                   .call = call_id(),
-                   .takes_turn = true,
-                   .callers = call.metadata.callers});
+  earlier_record_.reset();
+  if (changes_.empty()) return finish(keys::Version(), 0);
+
+  const Millis ttl = context_.config.state.idempotency_ttl;
+  idempotency_record_ = {
+      .id = ttl > Millis::zero() ? worker::repeat_id(call.http(), call.key) : keys::RepeatId(),
+      .expires = context_.key_service->now().wall + ttl};
+  if (idempotency_record_.id)
+    idempotency_record_.response =
+        security::hex(security::sha256(to_string(idempotency_record_.id).append(request_body().kept())));
+  row_edit_.start(
+      call.key, worker::RowEdit::Kind::change,
+      [this](const keys::StateSnapshot& snapshot) { return make_change(snapshot); },
+      [this, count = used.count](const worker::RowEdit::End& end) { finish(end, count); },
+      {.repeat = idempotency_record_.id,
+       .turn = scope_.transaction_id,
+       .call = call_id(),
+       .takes_turn = true,
+       .callers = call.metadata.callers});
+}
+
+std::optional<keys::Change> ChangeCall::make_change(const keys::StateSnapshot& snapshot) {
+  earlier_record_ = snapshot.response;
+  if (earlier_record_) return std::nullopt;
+  return keys::Change{.response = idempotency_record_.id
+                                      ? std::make_shared<const keys::StoredResponse>(idempotency_record_)
+                                      : nullptr,
+                      .callers = request().metadata.callers,
+                      .operations = changes_};
+}
+
+void ChangeCall::finish(const worker::RowEdit::End& end, std::size_t count) {
+  cancel();
+  if (!end) return refuse(end.error());
+  if (earlier_record_ && earlier_record_->response == keys::erased_response)
+    return refuse({api::Code::response_not_stored,
+                   "the change was already applied, and has since been erased with the key"});
+  if (earlier_record_ && earlier_record_->response != idempotency_record_.response)
+    return refuse(
+        {api::Code::idempotency_mismatch, "this Idempotency-Key was already used with different data"});
+  if (!earlier_record_ && !row_edit_.earlier()) context_.metrics.item_changes.add(count);
+  reply_text(scope_.transaction_id != 0 ? 202 : 204);
 }
 
 void ChangeCall::cancel() {

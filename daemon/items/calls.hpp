@@ -17,6 +17,7 @@ class ReadCall final : public worker::KeyCall {
   void start(const worker::IncomingRequest&, bool end) override;
   void cancel() override;
 
+  void begin_scan(ItemRead);
   // Returns false if the call belongs to no open turn. Otherwise sets `turn_items_`, and fills the overlay.
   [[nodiscard]] bool join_turn(Overlay&);
   void fetch_next();
@@ -24,7 +25,7 @@ class ReadCall final : public worker::KeyCall {
   void finish();
 
   std::optional<Scan> scan_;
-  ItemsPtr turn_items_;  // the items with which the turn began; null outside a turn
+  ItemsPtr turn_items_;  // the items that the turn sees, without its own changes; null outside a turn
 };
 
 // A PUT, DELETE or POST. Outside a turn it waits for the key's turn, so that no handler sees the items change.
@@ -39,8 +40,13 @@ class ChangeCall final : public worker::KeyCall {
   void cancel() override;
   void explain_timeout(api::Problem&) const override;
 
+  [[nodiscard]] std::optional<keys::Change> make_change(const keys::StateSnapshot&);
+  void finish(const worker::RowEdit::End&, std::size_t count);
+
   keys::Operations changes_;
-  bool is_complete_ = false;  // the body has arrived
+  keys::StoredResponse idempotency_record_;  // a digest of the request; id 0: it has no Idempotency-Key
+  keys::StoredResponsePtr earlier_record_;   // that of an earlier request with the same Idempotency-Key
+  bool is_complete_ = false;                 // the body has arrived
   worker::RowEdit row_edit_;
 };
 

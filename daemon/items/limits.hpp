@@ -19,9 +19,10 @@ inline constexpr std::size_t item_names = 100, item_names_bytes = 16 << 20;  // 
 
 // The most rows that one statement reads or purges, because the requests of other keys may be waiting for it.
 inline constexpr std::size_t item_statement_rows = 4000;
-// The most rows that a commit deletes for its ranges. It marks the rest as deleted.
+// How many rows a commit deletes for its ranges, if it has only a few. It marks the rest as deleted.
 inline constexpr std::size_t item_commit_deletes = 1000;
 inline constexpr std::size_t item_delete_bytes = 8 << 20;  // the most content that either of them deletes
+inline constexpr std::size_t item_purge_ranges = 100;      // the most ranges in one step of a purge
 inline constexpr std::size_t item_purges = 64;             // the most keys in a worker's queue of purges
 
 }  // namespace ringside::limits

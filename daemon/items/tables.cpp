@@ -42,16 +42,13 @@ const std::string content_size = "CAST(length(content) AS bigint)";
 
 struct Tombstone {
   Range range;
-  std::int64_t version = 0;
+  std::int64_t version = 0, ordinal = 0;
 
   [[nodiscard]] bool hides(std::string_view name, std::int64_t item_version) const {
     return item_version < version && range.contains(name);
   }
+  friend bool operator==(const Tombstone&, const Tombstone&) = default;
 };
-
-bool is_hidden(std::span<const Tombstone> tombstones, std::string_view name, std::int64_t version) {
-  return std::ranges::any_of(tombstones, [&](const Tombstone& each) { return each.hides(name, version); });
-}
 
 std::int64_t as_number(std::size_t size) {
   return static_cast<std::int64_t>(size);
@@ -62,24 +59,27 @@ std::int64_t as_number(std::size_t size) {
 // A read is a single statement, so that the version, the tombstones and the items are from the same moment. It
 // leaves out any content that is larger than $3.
 enum class RowKind : std::uint8_t { version, tombstone, item };
-const std::string select_version_and_tombstones =
-    "SELECT CAST(0 AS bigint), NULL, NULL, '', items, CAST(0 AS bigint) FROM ringside_state" + of_key +
-    " UNION ALL SELECT 1, range_start, range_end, '', version, 0 FROM ringside_deleted_ranges" + of_key;
 const std::string select_items =
-    "SELECT 2, name, CASE WHEN length(content) <= $3 THEN content END, type, version, " + content_size +
-    " FROM ringside_items" + of_key;
+    "SELECT CAST(2 AS bigint), name, CASE WHEN length(content) <= $3 THEN content END, type, version, " +
+    content_size + " FROM ringside_items" + of_key;
+// $4 and $5 are the range that is read.
+const std::string and_version_and_tombstones =
+    " UNION ALL SELECT 0, NULL, NULL, '', items, 0 FROM ringside_state" + of_key +
+    " UNION ALL SELECT 1, range_start, range_end, '', version, 0 FROM ringside_deleted_ranges" + of_key +
+    " AND range_end > $4 AND range_start < $5";
 
 // `direction` is ASC or DESC.
 std::string range_sql(const std::string& direction) {
-  return select_version_and_tombstones + " UNION ALL SELECT * FROM (" + select_items +
-         " AND name >= $4 AND name < $5 ORDER BY name " + direction + " LIMIT $6) AS page";
+  return "SELECT * FROM (" + select_items + " AND name >= $4 AND name < $5 ORDER BY name " + direction +
+         " LIMIT $6) AS page" + and_version_and_tombstones;
 }
 
-// Each name has a SELECT of its own. With `name IN (...)`, PostgreSQL reads all rows of the key if most keys have few.
-std::string names_sql(std::size_t count) {
-  std::string sql = select_version_and_tombstones;
-  for (std::size_t i = 0; i < count; ++i)
-    sql += " UNION ALL " + select_items + " AND name = $" + std::to_string(i + 4);
+// The first name is also the start of the range. Each name has a SELECT of its own, because with `name IN (...)`
+// PostgreSQL reads all rows of the key if most keys have few.
+std::string names_sql(std::size_t further_names) {
+  std::string sql = select_items + " AND name = $4" + and_version_and_tombstones;
+  for (std::size_t i = 0; i < further_names; ++i)
+    sql += " UNION ALL " + select_items + " AND name = $" + std::to_string(i + 6);
   return sql;
 }
 
@@ -89,10 +89,10 @@ store::Answer<void> select_names(store::Sql& db, std::string_view key, std::span
                                  std::size_t largest, const store::OnRow& on_row,
                                  std::index_sequence<slot...>) {
   static const std::string sql = names_sql(sizeof...(slot));
-  const auto name_at = [names](std::size_t i) {
-    return Bytes{i < names.size() ? std::string_view(names[i]) : ""};
-  };
-  return db.select(sql, {store::key_text(key), ring::slice_of(key), as_number(largest), name_at(slot)...},
+  const std::string end = names.back() + '\0';
+  return db.select(sql,
+                   {store::key_text(key), ring::slice_of(key), as_number(largest), Bytes{names.front()},
+                    Bytes{end}, Bytes{slot + 1 < names.size() ? std::string_view(names[slot + 1]) : ""}...},
                    on_row);
 }
 
@@ -106,9 +106,9 @@ store::Answer<void> select_rows(store::Sql& db, std::string_view key, const Fetc
                      on_row);
   constexpr std::size_t few = 10;
   const auto select = [&](auto slots) { return select_names(db, key, fetch.names, largest, on_row, slots); };
-  if (fetch.names.size() == 1) return select(std::make_index_sequence<1>());
-  if (fetch.names.size() <= few) return select(std::make_index_sequence<few>());
-  return select(std::make_index_sequence<limits::item_names>());
+  if (fetch.names.size() == 1) return select(std::make_index_sequence<0>());
+  if (fetch.names.size() <= few) return select(std::make_index_sequence<few - 1>());
+  return select(std::make_index_sequence<limits::item_names - 1>());
 }
 
 // The result of one statement.
@@ -141,12 +141,15 @@ store::Answer<Rows> read_rows(store::Sql& db, std::string_view key, const Fetch&
     }
   });
   if (!done) return std::move(done).error();
-  for (Rows::Entry& each : found.entries)
-    each.is_deleted = is_hidden(tombstones, each.item.name, each.version);
+
   // SQL doesn't promise that a UNION keeps the order of its parts.
-  std::ranges::sort(found.entries, [&fetch](const Rows::Entry& a, const Rows::Entry& b) {
-    return fetch.reverse ? b.item.name < a.item.name : a.item.name < b.item.name;
-  });
+  const auto name_of = [](const Rows::Entry& each) -> const std::string& { return each.item.name; };
+  std::ranges::sort(found.entries, {}, name_of);
+  for (const Tombstone& tombstone : tombstones)
+    for (auto at = std::ranges::lower_bound(found.entries, tombstone.range.start, {}, name_of);
+         at != found.entries.end() && at->item.name < tombstone.range.end; ++at)
+      at->is_deleted = at->is_deleted || tombstone.hides(at->item.name, at->version);
+  if (fetch.reverse) std::ranges::reverse(found.entries);
   return found;
 }
 
@@ -170,60 +173,79 @@ const std::string delete_item = "DELETE FROM ringside_items" + of_key + " AND na
 
 // --- purges
 
-// Purges some rows of the key's oldest tombstone. Returns true if there is none. Several members may do this at once.
-store::Answer<bool> purge_step(store::Sql& db, std::string_view encoded_key, std::int64_t slice) {
-  static const std::string
-      select_oldest = "SELECT range_start, range_end, version, ordinal FROM ringside_deleted_ranges" +
-                      of_key + " ORDER BY version, ordinal LIMIT 1",
-      select_sizes = "SELECT name, " + content_size + items_in_range + " ORDER BY name LIMIT $5",
-      hidden_rows = items_in_range + " AND version < $5", delete_rows = "DELETE" + hidden_rows,
-      select_leftover = "SELECT 1" + hidden_rows + " LIMIT 1",
-      this_tombstone = of_key + " AND version = $3 AND ordinal = $4",
-      delete_tombstone = "DELETE FROM ringside_deleted_ranges" + this_tombstone,
-      // The first two parameters must appear first.
-      advance_tombstone =
-          "UPDATE ringside_deleted_ranges SET range_start = CASE WHEN key = $1 AND slice = $2 AND "
-          "version = $3 AND ordinal = $4 AND range_start < $5 THEN $5 ELSE range_start END" +
-          this_tombstone;
+// These three statements purge the rows from $3 up to $4 under the tombstone with the version $5 and the ordinal $6.
+// Each checks the other table. Rows are spared if a restore has removed their tombstone in the meantime, and the
+// tombstone keeps covering any rows that a trigger or a policy has spared.
+const std::string hidden_rows = items_in_range + " AND version < $5",
+                  this_tombstone = " AND version = $5 AND ordinal = $6",
+                  none_left = "NOT EXISTS (SELECT 1" + hidden_rows + ")";
+const std::string delete_hidden_rows = "DELETE" + hidden_rows +
+                                       " AND EXISTS (SELECT 1 FROM ringside_deleted_ranges" + of_key +
+                                       this_tombstone + ")";
+const std::string advance_tombstone = "UPDATE ringside_deleted_ranges SET range_start = CASE WHEN " +
+                                      none_left + " AND range_start = $3 THEN $4 ELSE range_start END" +
+                                      of_key + this_tombstone;
+const std::string delete_tombstone =
+    "DELETE FROM ringside_deleted_ranges" + of_key + " AND " + none_left + this_tombstone;
 
-  std::optional<Tombstone> oldest;
-  std::int64_t ordinal = 0;
-  auto done = db.select(select_oldest, {encoded_key, slice}, [&](const store::ResultRow& row) {
-    oldest = {{std::string(row.text(0)), std::string(row.text(1))}, row.number(2)};
-    ordinal = row.number(3);
+store::Answer<std::vector<Tombstone>> oldest_tombstones(store::Sql& db, std::string_view encoded_key,
+                                                        std::int64_t slice) {
+  static const std::string sql =
+      "SELECT range_start, range_end, version, ordinal FROM ringside_deleted_ranges" + of_key +
+      " ORDER BY version, ordinal LIMIT " + std::to_string(limits::item_purge_ranges);
+  std::vector<Tombstone> found;
+  auto done = db.select(sql, {encoded_key, slice}, [&](const store::ResultRow& row) {
+    found.push_back({{std::string(row.text(0)), std::string(row.text(1))}, row.number(2), row.number(3)});
   });
   if (!done) return std::move(done).error();
-  if (!oldest) return true;
+  return found;
+}
 
-  Range step = oldest->range;
+// Deletes as many rows under these tombstones as fit into one short transaction.
+store::Answer<void> purge_rows(store::Sql& db, std::string_view encoded_key, std::int64_t slice,
+                               std::span<const Tombstone> tombstones) {
+  static const std::string select_sizes =
+      "SELECT name, " + content_size + items_in_range + " ORDER BY name LIMIT $5";
+  std::vector<store::SqlCall> calls;
   std::size_t rows = 0, bytes = 0;
-  done = db.select(select_sizes,
-                   {encoded_key, slice, Bytes{oldest->range.start}, Bytes{oldest->range.end},
-                    as_number(limits::item_statement_rows)},
-                   [&](const store::ResultRow& row) {
-                     if (++rows == limits::item_statement_rows || bytes > limits::item_delete_bytes)
-                       step.end = std::min(step.end, std::string(row.text(0)));
-                     bytes += static_cast<std::size_t>(row.number(1));
-                   });
-  const std::initializer_list<store::Parameter> of_step = {encoded_key, slice, Bytes{step.start},
-                                                           Bytes{step.end}, oldest->version};
-  if (done) done = db.modify(std::array{store::SqlCall{delete_rows, of_step}});
+  std::optional<std::string> first_left;  // the first row that doesn't fit
+  for (const auto& [range, version, ordinal] : tombstones) {
+    auto done = db.select(select_sizes,
+                          {encoded_key, slice, Bytes{range.start}, Bytes{range.end},
+                           as_number(limits::item_statement_rows - rows + 1)},
+                          [&](const store::ResultRow& row) {
+                            if (first_left) return;
+                            if (rows++ == limits::item_statement_rows || bytes > limits::item_delete_bytes)
+                              first_left = row.text(0);
+                            bytes += static_cast<std::size_t>(row.number(1));
+                          });
+    if (!done) return done;
+    const std::vector<store::Parameter> parameters{
+        encoded_key, slice,  Bytes{range.start}, Bytes{first_left ? *first_left : range.end},
+        version,     ordinal};
+    calls.push_back({delete_hidden_rows, parameters});
+    calls.push_back({first_left ? advance_tombstone : delete_tombstone, parameters});
+    if (first_left) break;
+  }
+  return db.modify(calls);
+}
 
-  // A trigger or a policy can skip rows without an error, and they would reappear without their tombstone.
-  bool has_leftover = false;
-  if (done) done = db.select(select_leftover, of_step, [&](const store::ResultRow&) { has_leftover = true; });
-  if (done && has_leftover)
-    done = store::Failure{
-        "the database has skipped the deletion of an item; check the triggers and policies of ringside_items",
-        false, keys::Obstacle::rejected};
-  if (done)
-    done = db.modify(
-        std::array{step == oldest->range
-                       ? store::SqlCall{delete_tombstone, {encoded_key, slice, oldest->version, ordinal}}
-                       : store::SqlCall{advance_tombstone,
-                                        {encoded_key, slice, oldest->version, ordinal, Bytes{step.end}}}});
-  if (!done) return std::move(done).error();
-  return false;
+// Returns true if the key has no tombstones left. Several members may do this at once. An attempt that loses a deadlock
+// to a commit makes no progress without an error, so it takes several to suspect the database.
+store::Answer<bool> purge_step(store::Sql& db, std::string_view encoded_key, std::int64_t slice) {
+  constexpr int attempts = 3;
+  const auto before = oldest_tombstones(db, encoded_key, slice);
+  if (!before) return before.error();
+  if (before->empty()) return true;
+  for (int i = 0; i < attempts; ++i) {
+    const auto done = purge_rows(db, encoded_key, slice, *before);
+    const auto after = done ? oldest_tombstones(db, encoded_key, slice) : done.error();
+    if (!after) return after.error();
+    if (*after != *before) return after->empty();
+  }
+  return store::Failure{
+      "the database has skipped the deletion of an item; check the triggers and policies of ringside_items",
+      false, keys::Obstacle::rejected};
 }
 
 // --- backups and reports
@@ -239,7 +261,11 @@ class LiveItemFilter {
       return false;
     }
     const auto found = tombstones_.find(row.text("key"));
-    return found == tombstones_.end() || !is_hidden(found->second, row.bytes("name"), row.number("version"));
+    if (found == tombstones_.end()) return true;
+    const std::string_view name = row.bytes("name");
+    const std::int64_t version = row.number("version");
+    return std::ranges::none_of(found->second,
+                                [&](const Tombstone& each) { return each.hides(name, version); });
   }
 
  private:
@@ -294,9 +320,8 @@ class ItemTables final : public store::PartTables {
     for (const auto& [range_start, range_end] : changes.deleted()) {
       const Bytes start{rows.keep(range_start)}, end{rows.keep(range_end)};
       const std::size_t ranges = changes.deleted().size();
-      rows.run(delete_first_rows,
-               {start, end, as_number(std::max<std::size_t>(limits::item_commit_deletes / ranges, 1)),
-                as_number(limits::item_delete_bytes / ranges)});
+      rows.run(delete_first_rows, {start, end, as_number(rows_per_range(ranges)),
+                                   as_number(limits::item_delete_bytes / ranges)});
       rows.run(mark_remaining_rows, {version, ordinal++, end, start});
     }
     for (const auto& [name, content] : changes.items()) {

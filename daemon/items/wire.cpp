@@ -105,6 +105,10 @@ Result<api::Query, Problem> parse_query(const Target& target) {
 Result<ItemChange, Problem> parse_range_deletion(const Target& target) {
   const auto query = parse_query(target);
   if (!query) return query.error();
+  for (std::string_view rest = target.query; !rest.empty();)
+    if (const auto parameter = take_until(rest, '&');
+        !parameter.empty() && parameter.find('=') == parameter.npos)
+      return bad_request("the parameter " + quote(parameter) + " needs a value");
   const std::vector<std::string_view> known{"prefix", "start", "end"};
   if (auto refusal = api::refuse_other_parameters(*query, known, known)) return std::move(*refusal);
   return make_range_deletion(query->get("prefix"), query->get("start"), query->get("end"));

@@ -324,8 +324,8 @@ store::Answer<std::vector<Written>> ServerThreads::write_sorted(store::Store& st
 
 // --- queries and maintenance
 
-void ServerThreads::add_query(Query query, QueryKind kind) {
-  if (kind == QueryKind::read) return add_read(std::move(query));
+void ServerThreads::add_query(Query query, QueryKind kind, std::string_view key) {
+  if (kind == QueryKind::read) return add_read(std::move(query), key);
   const bool is_urgent = kind == QueryKind::urgent;
   std::unique_lock lock(mutex_);
   if (is_urgent || queries_.size() < limits::state_lists) {

@@ -15,6 +15,7 @@
 #include <deque>
 #include <thread>
 
+#include "daemon/key_service/fair_queue.hpp"
 #include "daemon/key_service/key_service.hpp"
 #include "daemon/key_service/store_health.hpp"
 
@@ -54,9 +55,9 @@ class ServerThreads {
   void wake_maintainer();  // call when MemberLease::next_round() has changed
   void resign();           // gives up the lease; call after join()
 
-  // Queues `run`, and passes its result to `on_result` on any thread. The query fails if the queue is full.
+  // Queues `run`, and passes its result to `on_result` on any thread. The query fails if the queue is full. Reads for different keys are served round-robin.
   template <class Run, class OnResult>
-  void query(Run run, OnResult on_result, QueryKind kind) {
+  void query(Run run, OnResult on_result, QueryKind kind, std::string_view key = {}) {
     add_query(
         [run, on_result](store::Answer<store::Store*> store) {
           auto result = store ? run(**store) : store.error();
@@ -64,7 +65,7 @@ class ServerThreads {
           on_result(std::move(result));
           return outcome;
         },
-        kind);
+        kind, key);
   }
 
  private:
@@ -94,8 +95,8 @@ class ServerThreads {
   // Reads the items, and splits the batch after a failure to find the keys that cause it.
   template <class Item, class Read, class Result>
   [[nodiscard]] store::Answer<void> read_in_parts(std::span<const Item>, const Read&, ReadResults<Result>&);
-  void add_read(Query);
-  [[nodiscard]] Query take_read();  // null: none is queued
+  void add_read(Query, std::string_view key);
+  [[nodiscard]] std::optional<Query> take_read();
   [[nodiscard]] store::Answer<void> run_reads();
   [[nodiscard]] store::Answer<void> probe_reads();  // tests whether reads work again
   void serve_writes();
@@ -110,7 +111,7 @@ class ServerThreads {
   // Whether enough changes are about to arrive that the next transaction should wait for them.
   [[nodiscard]] bool expects_changes(const Batch& last, bool had_more);
   [[nodiscard]] store::Answer<std::vector<Written>> write_sorted(store::Store&, std::span<Write>);
-  void add_query(Query, QueryKind);
+  void add_query(Query, QueryKind, std::string_view key = {});
   void list_responses(Listing);  // queues a query for the ids of a key's stored responses
   [[nodiscard]] std::vector<Query> take_queries(std::size_t most, Instant until);
   void run_maintenance();
@@ -151,8 +152,9 @@ class ServerThreads {
 
   std::mutex mutex_;
   std::condition_variable has_queries_, has_stopped_, has_backlog_;
-  std::deque<Query> queries_, reads_;  // for the maintenance thread, and for the reader
-  store::Failure connect_failure_;     // the failure that set reconnect_at_
+  std::deque<Query> queries_;  // for the maintenance thread
+  FairQueue<Query> reads_{limits::store_reads_per_key, limits::store_reads};
+  store::Failure connect_failure_;  // the failure that set reconnect_at_
 
   std::vector<std::thread> threads_;
   std::vector<std::thread> extra_writers_;  // guarded by mutex_ until stop()

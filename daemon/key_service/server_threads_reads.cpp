@@ -54,7 +54,7 @@ void ServerThreads::serve_reads() {
       if (!stopping_ && !service_.store.servers[id_].is_down) static_cast<void>(fetch_status(Role::reader));
       service_.in_shards(all_shards,
                          [this](Table& table, std::size_t) { table.reads_failed(service_.now(), id_); });
-      while (const Query query = take_read()) static_cast<void>(query(outcome.error()));
+      while (const auto query = take_read()) static_cast<void>((*query)(outcome.error()));
     }
     if (must_verify) service_.in_shards(all_shards, [this](Table& table, std::size_t) { table.verify(id_); });
     if (!outcome && stops_within(backoff_after(Role::reader, outcome.error()))) return;
@@ -155,35 +155,33 @@ store::Answer<void> ServerThreads::read_responses(ShardSet shards) {
   return {};
 }
 
-void ServerThreads::add_read(Query query) {
+void ServerThreads::add_read(Query query, std::string_view key) {
   if (service_.store.cannot_read(Clock::now(), id_)) {
     const std::string trouble = shared_.health.trouble(id_);
     return static_cast<void>(
         query(store::Failure{trouble.empty() ? "it is not responding to reads" : trouble}));
   }
   std::unique_lock lock(mutex_);
-  const bool has_room = reads_.size() < limits::store_reads;
-  if (has_room) reads_.push_back(std::move(query));
+  const bool has_room = reads_.has_room(key);
+  if (has_room) reads_.push(key, std::move(query));
   lock.unlock();
   if (has_room) return service_.to_read[id_].add(1);  // any shard wakes the reader
-  static_cast<void>(query(store::Failure{std::to_string(limits::store_reads) + " reads are waiting for it"}));
+  static_cast<void>(
+      query(store::Failure{.text = "too many reads are waiting for the store", .is_overload = true}));
 }
 
-ServerThreads::Query ServerThreads::take_read() {
+std::optional<ServerThreads::Query> ServerThreads::take_read() {
   const std::lock_guard lock(mutex_);
-  if (reads_.empty()) return nullptr;
-  Query query = std::move(reads_.front());
-  reads_.pop_front();
-  return query;
+  return reads_.pop();
 }
 
 // A query that fails only fails its own request, unless other reads don't work either.
 store::Answer<void> ServerThreads::run_reads() {
   std::atomic<Instant>& since = service_.store.servers[id_].reading_since;
   const Instant until = Clock::now() + limits::store_reads_time;
-  while (const Query query = take_read()) {
+  while (const auto query = take_read()) {
     since = Clock::now();  // waiting reads time this like a batch in flight
-    auto outcome = query(connection_of(Role::reader));
+    auto outcome = (*query)(connection_of(Role::reader));
     if (!outcome && !service_.store.is_read_late(Clock::now(), id_)) outcome = probe_reads();
     since = never;
     if (!outcome) return outcome;

@@ -32,7 +32,7 @@ class StoreThreads {
   // Queues `run` with ServerThreads::query() on the key's server, or on server 0 if no key is given.
   void query(auto run, auto on_result, std::string_view key = {}, QueryKind kind = QueryKind::background) {
     const ServerId server = key.empty() ? 0 : service_.store.server_of(ring::fingerprint32(key));
-    servers_[server]->query(std::move(run), std::move(on_result), kind);
+    servers_[server]->query(std::move(run), std::move(on_result), kind, key);
   }
   [[nodiscard]] StoreHealth& health() { return health_; }
   // Jumps the queue, so that listings don't delay alarms. The server must have appeared in StoreStatus::map.

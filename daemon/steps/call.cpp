@@ -80,22 +80,36 @@ void StepCall::record() {
   step_.result = keys::Value::make(request_body().kept(), type);
 
   const auto edit = [this](const keys::StateSnapshot& snapshot) -> std::optional<keys::Change> {
-    is_full_ = !has_room(snapshot.parts, step_.job);
-    if (is_full_) return std::nullopt;
+    refusal_ = refusal_of(snapshot);
+    if (refusal_) return std::nullopt;
     return keys::Change{.operations = keys::just(step_)};
   };
   const auto on_end = [this](const worker::RowEdit::End& end) {
     cancel();
-    if (!end) return refuse(end.error());
-    if (is_full_)
-      return refuse({.code = Code::conflict,
-                     .detail = "a job can record at most " + std::to_string(limits::job_steps) + " steps",
-                     .remedy = "Have the job send another job for the rest of the work."});
+    if (!end || refusal_) return refuse(end ? *refusal_ : end.error());
     context_.metrics.steps.add();
     reply_text(204);
   };
-  is_full_ = false;
+  refusal_.reset();
   row_edit_.start(request().key, worker::RowEdit::Kind::change, edit, on_end, {.call = call_id()});
+}
+
+// The turn is checked again in each edit, because reading the row may reveal that another member has taken the key.
+std::optional<api::Problem> StepCall::refusal_of(const keys::StateSnapshot& snapshot) const {
+  const std::string& key = request().key;
+  const auto keeps_turn = [&](const keys::Table& table) {
+    return table.keeps_turn(key, scope_.transaction_id);
+  };
+  if (!request().metadata.callers.empty() &&
+      (scope_.transaction_id == 0 || !context_.key_service->with_key(key, keeps_turn)))
+    return api::Problem{.code = Code::turn_aborted,
+                        .detail = "the job's attempt has ended, so the step was not recorded",
+                        .remedy = "Stop the handler. Any retry of the job runs this step again."};
+  if (has_room(snapshot.parts, step_)) return std::nullopt;
+  return api::Problem{.code = Code::conflict,
+                      .detail = "a job can record at most " + std::to_string(limits::job_steps) +
+                                " steps, of " + print_size(limits::job_step_bytes) + " in total",
+                      .remedy = "Have the job send another job for the rest of the work."};
 }
 
 // Frees the result, because this object outlives its request.

@@ -1,7 +1,7 @@
 // Serves /v1/steps/{key}/{id}/{name}, by which a job's handler records and looks up the results of its steps.
 //
 // A PUT is committed on its own, because it must survive when the job's attempt fails. It only responds once the
-// result is in the store, so a GET needs nothing but the store.
+// result is in the store, so a GET needs nothing but the store. An attempt that has timed out can't record any more, because it could overwrite a result on which its successor has built.
 #pragma once
 
 #include "daemon/steps/model/steps.hpp"
@@ -23,10 +23,11 @@ class StepCall final : public worker::KeyCall {
 
   void look_up();
   void record();
+  [[nodiscard]] std::optional<api::Problem> refusal_of(const keys::StateSnapshot&) const;
 
   Step step_;
   bool awaits_body_ = false;
-  bool is_full_ = false;  // the job has reached limits::job_steps
+  std::optional<api::Problem> refusal_;  // why the latest edit has changed nothing
   worker::RowEdit row_edit_;
 };
 

@@ -33,7 +33,9 @@ constexpr Endpoint endpoints[] = {
      .make_call = worker::make_call<StepCall>,
      .usage = "/{key}/{id}/{name}",
      .body_max = limits::step_bytes,
-     .joins = Endpoint::Joins::never},
+     .joins = Endpoint::Joins::only_own_key,  // only to find the turn, because a step is committed on its own
+     .other_key_error = "a handler can only record the steps of its own key",
+     .other_key_remedy = "Use the request's Ringside-Key in the path."},
 };
 
 constexpr std::string_view usage =

@@ -46,8 +46,9 @@ class StepTables final : public store::PartTables {
   [[nodiscard]] store::Answer<std::vector<keys::PartPtr>> load(
       store::Sql& db, const store::WantedParts& wanted) const override {
     static const std::string sql =
-        "SELECT job, count(*) FROM ringside_steps WHERE key = $1 AND slice = $2 GROUP BY job ORDER BY job "
-        "DESC LIMIT " +
+        "SELECT job, count(*), CAST(sum(length(result)) AS bigint) FROM ringside_steps WHERE key = $1 AND "
+        "slice = $2 "
+        "GROUP BY job ORDER BY job DESC LIMIT " +
         std::to_string(limits::counted_jobs + 1);
     std::vector<keys::PartPtr> parts;
     for (const std::string_view key : wanted.keys) {
@@ -56,7 +57,8 @@ class StepTables final : public store::PartTables {
           db.select(sql, {store::key_text(key), ring::slice_of(key)}, [&](const store::ResultRow& row) {
             part->has_uncounted_jobs = part->counts.size() == limits::counted_jobs;
             if (!part->has_uncounted_jobs)
-              part->counts[job_in(row.text(0))] = static_cast<std::size_t>(row.number(1));
+              part->counts[job_in(row.text(0))] = {static_cast<std::size_t>(row.number(1)),
+                                                   static_cast<std::size_t>(row.number(2))};
           });
       if (!done) return std::move(done).error();
       parts.emplace_back(part->has_steps() ? part : nullptr);
@@ -85,13 +87,13 @@ class StepTables final : public store::PartTables {
   }
 
   // Deletes the steps of jobs that were cancelled, or whose dead letter was deleted. That happens at the key that
-  // sent the job, so it can't be part of the same commit.
+  // sent the job, so it can't be part of the same commit. The other rows are examined again by every cleanup, which is cheaper than rewriting large results to postpone that.
   [[nodiscard]] store::Answer<bool> sweep(store::Sql& db, const ReadExpired& read) const override {
     std::map<keys::RepeatId, std::map<std::string, std::int64_t>>
         found;  // encoded keys and their slices, by job
-    auto done = read("SELECT expires, job, key, slice FROM ringside_steps", [&](const store::ResultRow& row) {
-      found[job_in(row.text(1))].emplace(row.text(2), row.number(3));
-    });
+    auto done = read(
+        "SELECT expires, job || CAST(expires AS text), key, slice, job FROM ringside_steps",
+        [&](const store::ResultRow& row) { found[job_in(row.text(4))].emplace(row.text(2), row.number(3)); });
     if (!done) return std::move(done).error();
     if (found.empty()) return true;
 

@@ -26,6 +26,7 @@ struct Failure {
   // Anything but `none` means that the store works, and a locked or rejected row caused the failure.
   keys::Obstacle obstacle = keys::Obstacle::none;
   bool lacks_connections = false;  // the server is up, but has run out of connections
+  bool is_overload = false;        // the store was not asked, because too much is queued for it
 };
 template <class T>
 using Answer = Result<T, Failure>;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "daemon/base/text.hpp"
+#include "daemon/keys/key.hpp"
 
 namespace ringside::items {
 namespace {
@@ -20,15 +21,28 @@ std::size_t size_of(const ItemChange& change) {
 std::shared_ptr<const Items::Commit> make_commit(keys::Version version, std::vector<ItemChange> changes) {
   Items::Commit commit{version, std::move(changes)};
   commit.rows = commit.changes.size();
-  bool deletes_range = false;
+  std::size_t ranges = 0;
   for (const ItemChange& change : commit.changes) {
     const Put* const put = std::get_if<Put>(&change);
     commit.bytes += sizeof(ItemChange) + size_of(change);
     if (put != nullptr && put->content) commit.bytes += value_overhead_bytes + put->content->type().size();
-    deletes_range = deletes_range || put == nullptr;
+    if (put == nullptr) ++ranges;
   }
-  if (deletes_range) commit.rows += limits::item_commit_deletes;
+  commit.rows += ranges * rows_per_range(ranges);
   return std::make_shared<const Items::Commit>(std::move(commit));
+}
+
+// Returns Items::callers as it is after the commit.
+auto callers_after(const Items& before, const keys::Commit& commit) {
+  decltype(Items::callers) callers;
+  for (const keys::TurnQueue::Running& run : commit.key.activity->queue.running) {
+    if (!run.is_one_of_callers(commit.change.callers)) continue;
+    const auto earlier =
+        std::ranges::find(before.callers, run.transaction_id, [](const auto& each) { return each.first; });
+    callers.emplace_back(run.transaction_id,
+                         earlier != before.callers.end() ? earlier->second : before.version());
+  }
+  return callers;
 }
 
 }  // namespace
@@ -46,6 +60,11 @@ Range Range::intersection(const Range& other) const {
 // No string lies between a name and that name followed by NUL.
 Range Range::beyond(std::string_view name, bool reverse) const {
   return intersection(reverse ? Range{.end = std::string(name)} : Range{.start = std::string(name) + '\0'});
+}
+
+std::size_t rows_per_range(std::size_t ranges) {
+  constexpr std::size_t fewest = 10;  // so that deleting many tiny ranges leaves no tombstones
+  return std::max(limits::item_commit_deletes / std::max<std::size_t>(ranges, 1), fewest);
 }
 
 // --- overlays
@@ -91,6 +110,12 @@ bool Items::builds_on(keys::Version in_store) const {
          });
 }
 
+bool Items::follows_from(keys::Version seen, std::uint64_t transaction_id) const {
+  return seen == version() || std::ranges::any_of(callers, [&](const auto& each) {
+           return each.first == transaction_id && each.second <= seen;
+         });
+}
+
 std::size_t Items::cached_bytes() const {
   std::size_t bytes = sizeof(*this);
   for (const auto& commit : unstored) bytes += sizeof(Commit) + commit->bytes;
@@ -110,6 +135,7 @@ keys::PartPtr Items::trimmed(const keys::Parts&, keys::Version confirmed) const 
   boost::intrusive_ptr<Items> rest(new Items);
   rest->stored = (*std::prev(later))->version;
   rest->unstored.assign(later, unstored.end());
+  rest->callers = callers;
   return rest;
 }
 
@@ -123,14 +149,14 @@ bool ItemsType::apply(keys::Draft& draft) const {
 
   const ItemsPtr before = draft.before.get<Items>();
   for (const ItemsWereRead& read : change.preconditions.of<ItemsWereRead>())
-    if (read.version != (before ? before->version() : keys::Version()) && !draft.commit->request.has_erased())
-      return false;
+    if (before && !before->follows_from(read.version, draft.commit->request.transaction_id)) return false;
 
   std::vector<ItemChange> all;
   if (change.erases && before) all.emplace_back(Range());
   all.insert(all.end(), changes.begin(), changes.end());
   if (all.empty()) return true;
   boost::intrusive_ptr<Items> after(before ? new Items(*before) : new Items);
+  after->callers = callers_after(*after, *draft.commit);
   after->unstored.push_back(make_commit(draft.version, std::move(all)));
   draft.set(ItemsPtr(after));
   return true;

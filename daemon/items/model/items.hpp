@@ -29,6 +29,9 @@ struct Range {
   friend bool operator==(const Range&, const Range&) = default;
 };
 
+// How many rows a write deletes from each of its ranges. It marks the rest as deleted.
+[[nodiscard]] std::size_t rows_per_range(std::size_t ranges);
+
 struct Put {
   std::string name;
   keys::ValuePtr content;  // null: deletes the item
@@ -72,9 +75,16 @@ struct Items final : keys::Part {
   keys::Version stored{};                               // the last commit that the store has confirmed
   std::vector<std::shared_ptr<const Commit>> unstored;  // the later ones, oldest first
 
+  // The running requests whose own calls have made the latest commits, as when a handler calls its own key. Each
+  // transaction id comes with the version before the first of those commits.
+  std::vector<std::pair<std::uint64_t, keys::Version>> callers;
+
   [[nodiscard]] keys::Version version() const { return unstored.empty() ? stored : unstored.back()->version; }
   // Whether the store's items at this version, with `unstored` applied to them, are the items of this part.
   [[nodiscard]] bool builds_on(keys::Version in_store) const;
+
+  // Whether nothing but this request's own calls has changed the items since they were at the version `seen`.
+  [[nodiscard]] bool follows_from(keys::Version seen, std::uint64_t transaction_id) const;
 
   [[nodiscard]] std::size_t cached_bytes() const override;
   [[nodiscard]] std::size_t write_overhead() const override;
@@ -82,7 +92,7 @@ struct Items final : keys::Part {
 };
 using ItemsPtr = boost::intrusive_ptr<const Items>;  // null: the key has never had items
 
-// The precondition of a turn that has read items: they must still be at this version when it commits.
+// The precondition of a turn that has read items: nobody else may have changed them since this version.
 struct ItemsWereRead {
   keys::Version version;
 };

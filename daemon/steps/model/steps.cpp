@@ -18,8 +18,14 @@ keys::RepeatId completed_job(const keys::Commit& commit) {
 
 std::size_t Steps::cached_bytes() const {
   std::size_t bytes = sizeof(*this) + counts.size() * count_bytes;
-  for (const auto& [version, time, step] : unstored)
+  for (const auto& [version, time, step, deleted_bytes] : unstored)
     bytes += sizeof(Unstored) + step.name.size() + (step.result ? step.result->bytes().size() : 0);
+  return bytes;
+}
+
+std::size_t Steps::write_overhead() const {
+  std::size_t bytes = 0;
+  for (const Unstored& each : unstored) bytes += each.deleted_bytes;
   return bytes;
 }
 
@@ -30,9 +36,11 @@ keys::PartPtr Steps::trimmed(const keys::Parts&, keys::Version confirmed) const 
   return rest->has_steps() || !rest->unstored.empty() ? rest : nullptr;
 }
 
-bool has_room(const keys::Parts& parts, keys::RepeatId job) {
+bool has_room(const keys::Parts& parts, const Step& step) {
   const StepsPtr steps = parts.get<Steps>();
-  return !steps || !steps->counts.contains(job) || steps->counts.at(job) < limits::job_steps;
+  if (!steps || !steps->counts.contains(step.job)) return true;
+  const Steps::Usage used = steps->counts.at(step.job);
+  return used.steps < limits::job_steps && used.bytes + step.result->bytes().size() <= limits::job_step_bytes;
 }
 
 bool StepsType::apply(keys::Draft& draft) const {
@@ -49,12 +57,14 @@ bool StepsType::apply(keys::Draft& draft) const {
       after->counts.erase(after->counts.begin());  // ids begin with a time, so this is the oldest job
       after->has_uncounted_jobs = true;
     }
-    ++after->counts[step.job];
+    Steps::Usage& used = after->counts[step.job];
+    used = {used.steps + 1, used.bytes + step.result->bytes().size()};
     after->unstored.push_back({draft.version, draft.now, step});
   }
   if (deletes) {
+    after->unstored.push_back(
+        {draft.version, draft.now, {completed, {}, nullptr}, after->counts[completed].bytes});
     after->counts.erase(completed);
-    after->unstored.push_back({draft.version, draft.now, {completed, {}, nullptr}});
   }
   draft.set(StepsPtr(after));
   return true;

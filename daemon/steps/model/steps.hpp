@@ -23,20 +23,26 @@ struct Steps final : keys::Part {
     keys::Version version;  // the row's version that has this change
     WallTime time;
     Step step;  // without a result: deletes all steps of the job
+    std::size_t deleted_bytes = 0;
   };
 
-  std::map<keys::RepeatId, std::size_t> counts;  // how many results each job has recorded
-  bool has_uncounted_jobs = false;               // more jobs have steps than limits::counted_jobs
-  std::vector<Unstored> unstored;                // the changes that the store hasn't confirmed, oldest first
+  struct Usage {
+    std::size_t steps = 0, bytes = 0;
+  };
+
+  std::map<keys::RepeatId, Usage> counts;  // what each job has recorded
+  bool has_uncounted_jobs = false;         // more jobs have steps than limits::counted_jobs
+  std::vector<Unstored> unstored;          // the changes that the store hasn't confirmed, oldest first
 
   [[nodiscard]] bool has_steps() const { return !counts.empty() || has_uncounted_jobs; }
   [[nodiscard]] std::size_t cached_bytes() const override;
+  [[nodiscard]] std::size_t write_overhead() const override;
   [[nodiscard]] keys::PartPtr trimmed(const keys::Parts&, keys::Version) const override;
 };
 using StepsPtr = boost::intrusive_ptr<const Steps>;  // null: the key has no steps
 
-// Whether the job may record another result (limits::job_steps).
-[[nodiscard]] bool has_room(const keys::Parts&, keys::RepeatId job);
+// Whether this step keeps its job within limits::job_steps and limits::job_step_bytes.
+[[nodiscard]] bool has_room(const keys::Parts&, const Step&);
 
 class StepsType final : public keys::PartType {
  public:

@@ -139,7 +139,7 @@ class StateApiStage final : public Stage {
     call_->serve(scope_);
   }
 
-  // A change takes no turn. It waits for its body, and then for the store.
+  // A change waits for its body, and then for its commit, which includes any wait for a turn.
   void enter_timing_step() {
     if (!request_.is_read()) timing_.enter(exchange_.body_finished() ? obs::Step::commit : obs::Step::body);
   }

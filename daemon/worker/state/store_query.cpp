@@ -9,13 +9,18 @@ void StoreQuery::start(std::string_view key, keys::QueryKind kind,
                        std::function<void(std::any&)> on_value) {
   cancel_token_ = std::make_shared<bool>();
   const auto value = std::make_shared<std::any>();
+  const std::weak_ptr<bool> weak = cancel_token_;
   context_.store->query(
-      [read_store = std::move(read_store), value](store::Store& store) { return read_store(store, *value); },
-      [this, on_value = std::move(on_value), value, weak = std::weak_ptr(cancel_token_),
-       &io = context_.io](store::Answer<void> result) {
+      [read_store = std::move(read_store), value, weak](store::Store& store) {
+        return weak.expired() ? store::Answer<void>() : read_store(store, *value);
+      },
+      [this, on_value = std::move(on_value), value, weak, &io = context_.io](store::Answer<void> result) {
         boost::asio::post(io, [this, on_value, value, weak, outcome = std::move(result)] {
           if (weak.expired()) return;
-          outcome ? on_value(*value) : on_failure_({api::Code::store_unreachable, outcome.error().text});
+          if (outcome) return on_value(*value);
+          const store::Failure& failure = outcome.error();
+          on_failure_(
+              {failure.is_overload ? api::Code::overloaded : api::Code::store_unreachable, failure.text});
         });
       },
       key, kind);

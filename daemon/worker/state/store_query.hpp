@@ -43,7 +43,7 @@ class StoreQuery {
 
   Context& context_;
   std::function<void(api::Problem)> on_failure_;
-  // A cancellation token: once it is reset, the query's result is discarded.
+  // A cancellation token: once it is reset, the query is skipped, or its result is discarded.
   std::shared_ptr<bool> cancel_token_;
 };
 
