@@ -1,9 +1,9 @@
 #include "daemon/items/calls.hpp"
 
 #include "daemon/base/text.hpp"
-#include "daemon/items/purger.hpp"
 #include "daemon/items/tables.hpp"
 #include "daemon/items/wire.hpp"
+#include "daemon/items/worker.hpp"
 #include "daemon/security/secret.hpp"
 #include "daemon/worker/state/stored_response.hpp"
 
@@ -77,7 +77,7 @@ void ReadCall::on_rows(Fetched fetched) {
                        "any other request."});
   }
   if (turn_items_) fetched.version.reset();  // to a turn, all versions that it builds on look the same
-  if (fetched.deleted_rows > 0) context_.features->get<Purger>().add(key);
+  if (fetched.deleted_rows > 0) context_.features->get<Worker>().purge(key);
   scan_->take(std::move(fetched));
   fetch_next();
 }
@@ -91,17 +91,37 @@ void ReadCall::finish() {
         {.code = api::Code::bad_request,
          .detail = "these items are larger than " + print_size(limits::item_names_bytes) + " together",
          .remedy = "Read fewer of them in one call."});
-  if (!names_one_item(target)) return reply_text(200, render_page(scan, target));
-  if (scan.items().empty())
+  const bool is_one_item = names_one_item(target);
+  if (is_one_item && scan.items().empty())
     return refuse({.code = api::Code::not_found,
                    .detail = describe_item(scan.read().names.front()) + " does not exist",
                    .remedy = "List the key's items with GET /v1/items/{key}."});
-  const Item& item = scan.items().front();
-  reply_stored_data(std::string(item.content->bytes()), item.type);
+  std::string body =
+      is_one_item ? std::string(scan.items().front().content->bytes()) : render_page(scan, target);
+  response_bytes_ = body.size() > limits::item_small_response_bytes ? body.size() : 0;
+  if (response_bytes_ > 0 &&
+      (context_.features->get<Worker>().unsent_bytes += response_bytes_) > limits::item_unsent_bytes) {
+    release_response_bytes();
+    return refuse({api::Code::overloaded,
+                   "too many large responses with items are waiting for their clients to read them"});
+  }
+  is_one_item ? reply_stored_data(std::move(body), scan.items().front().type)
+              : reply_text(200, std::move(body));
+  if (!is_active()) release_response_bytes();
+}
+
+void ReadCall::more_reply() {
+  KeyCall::more_reply();
+  if (!is_active()) release_response_bytes();
+}
+
+void ReadCall::release_response_bytes() {
+  if (response_bytes_ > 0) context_.features->get<Worker>().unsent_bytes -= std::exchange(response_bytes_, 0);
 }
 
 // Frees the result, because this object outlives its request.
 void ReadCall::cancel() {
+  release_response_bytes();
   query_.cancel();
   scan_.reset();
   turn_items_.reset();

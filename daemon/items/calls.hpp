@@ -17,6 +17,9 @@ class ReadCall final : public worker::KeyCall {
   void start(const worker::IncomingRequest&, bool end) override;
   void cancel() override;
 
+  void more_reply() override;
+  void release_response_bytes();
+
   void begin_scan(ItemRead);
   // Returns false if the call belongs to no open turn. Otherwise sets `turn_items_`, and fills the overlay.
   [[nodiscard]] bool join_turn(Overlay&);
@@ -25,6 +28,7 @@ class ReadCall final : public worker::KeyCall {
   void finish();
 
   std::optional<Scan> scan_;
+  std::size_t response_bytes_ = 0;  // this call's share of Worker::unsent_bytes
   ItemsPtr turn_items_;  // the items that the turn sees, without its own changes; null outside a turn
 };
 

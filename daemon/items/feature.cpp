@@ -2,9 +2,9 @@
 
 #include "daemon/items/calls.hpp"
 #include "daemon/items/commands.hpp"
-#include "daemon/items/purger.hpp"
 #include "daemon/items/tables.hpp"
 #include "daemon/items/wire.hpp"
+#include "daemon/items/worker.hpp"
 #include "daemon/worker/state/turn_effects.hpp"
 
 namespace ringside::items {
@@ -19,11 +19,12 @@ class Node final : public worker::FeatureNode {
 
   [[nodiscard]] keys::PartType& part_type() override { return part_type_; }
   [[nodiscard]] std::unique_ptr<worker::FeatureWorker> make_worker(worker::WorkerSetup setup) override {
-    return std::make_unique<Purger>(setup.context);
+    return std::make_unique<Worker>(setup.context, unsent_bytes_);
   }
 
  private:
   ItemsType part_type_;
+  std::atomic<std::size_t> unsent_bytes_ = 0;
 };
 
 std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup&) {

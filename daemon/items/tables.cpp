@@ -59,25 +59,28 @@ std::int64_t as_number(std::size_t size) {
 // A read is a single statement, so that the version, the tombstones and the items are from the same moment. It
 // leaves out any content that is larger than $3.
 enum class RowKind : std::uint8_t { version, tombstone, item };
+const std::string select_version =
+    "SELECT CAST(0 AS bigint), NULL, NULL, '', items, CAST(0 AS bigint) FROM ringside_state" + of_key;
 const std::string select_items =
-    "SELECT CAST(2 AS bigint), name, CASE WHEN length(content) <= $3 THEN content END, type, version, " +
-    content_size + " FROM ringside_items" + of_key;
+    "SELECT 2, name, CASE WHEN length(content) <= $3 THEN content END, type, version, " + content_size +
+    " FROM ringside_items" + of_key;
 // $4 and $5 are the range that is read.
-const std::string and_version_and_tombstones =
-    " UNION ALL SELECT 0, NULL, NULL, '', items, 0 FROM ringside_state" + of_key +
-    " UNION ALL SELECT 1, range_start, range_end, '', version, 0 FROM ringside_deleted_ranges" + of_key +
+const std::string select_tombstones =
+    "SELECT 1, range_start, range_end, '', version, 0 FROM ringside_deleted_ranges" + of_key +
     " AND range_end > $4 AND range_start < $5";
 
 // `direction` is ASC or DESC.
 std::string range_sql(const std::string& direction) {
-  return "SELECT * FROM (" + select_items + " AND name >= $4 AND name < $5 ORDER BY name " + direction +
-         " LIMIT $6) AS page" + and_version_and_tombstones;
+  return select_version + " UNION ALL SELECT * FROM (" + select_items +
+         " AND name >= $4 AND name < $5 ORDER BY name " + direction + " LIMIT $6) AS page UNION ALL " +
+         select_tombstones;
 }
 
 // The first name is also the start of the range. Each name has a SELECT of its own, because with `name IN (...)`
 // PostgreSQL reads all rows of the key if most keys have few.
 std::string names_sql(std::size_t further_names) {
-  std::string sql = select_items + " AND name = $4" + and_version_and_tombstones;
+  std::string sql =
+      select_version + " UNION ALL " + select_items + " AND name = $4 UNION ALL " + select_tombstones;
   for (std::size_t i = 0; i < further_names; ++i)
     sql += " UNION ALL " + select_items + " AND name = $" + std::to_string(i + 6);
   return sql;

@@ -59,6 +59,30 @@ Result<std::string, Problem> name_in_path(std::string_view key, const Target& ta
   return std::move(*name);
 }
 
+bool is_json_type(std::string_view content_type) {
+  const std::string type = http::media_type(content_type);
+  return type == "application/json" || type.ends_with("+json");
+}
+
+bool is_nested_too_deeply(std::string_view json) {
+  std::size_t depth = 0;
+  bool in_string = false;
+  for (std::size_t i = 0; i < json.size() && depth <= limits::item_json_depth; ++i) {
+    const char c = json[i];
+    if (c == '\\') ++i;
+    if (c == '"') in_string = !in_string;
+    if (!in_string && (c == '[' || c == '{')) ++depth;
+    if (!in_string && (c == ']' || c == '}') && depth > 0) --depth;
+  }
+  return depth > limits::item_json_depth;
+}
+
+// Other control characters would take six bytes each in JSON.
+bool is_plain_text(std::string_view content) {
+  const auto is_control = [](unsigned char c) { return c < ' ' && c != '\t' && c != '\n' && c != '\r'; };
+  return is_utf8(content) && std::ranges::none_of(content, is_control);
+}
+
 Result<ItemChange, Problem> make_put(std::string name, std::string_view content, std::string_view type) {
   if (content.size() > limits::item_bytes)
     return Problem{
@@ -69,6 +93,9 @@ Result<ItemChange, Problem> make_put(std::string name, std::string_view content,
   if (type.size() > limits::item_type_bytes || !std::ranges::all_of(type, is_printable))
     return bad_request("the media type of " + describe_item(name) + " must be ASCII, and at most " +
                        std::to_string(limits::item_type_bytes) + " bytes");
+  if (is_json_type(type) && is_nested_too_deeply(content))
+    return bad_request("the JSON of " + describe_item(name) + " is nested more than " +
+                       std::to_string(limits::item_json_depth) + " levels deep");
   return ItemChange(
       Put{std::move(name), keys::Value::make(content, type.empty() ? "application/octet-stream" : type)});
 }
@@ -118,8 +145,10 @@ Result<std::vector<ItemChange>, Problem> parse_batch(std::string_view key, std::
   constexpr const api::EffectSyntax* kinds[] = {&put_effect, &delete_effect, &delete_range_effect};
   const auto elements = json::elements_of(body);
   if (!elements)
-    return bad_request("the body must be a JSON array of put, delete and delete_range effects",
-                       "To store a single item, use PUT /v1/items/{key}/{name}.");
+    return bad_request(
+        "the body must be a JSON array of put, delete and delete_range effects, in UTF-8 and with no number "
+        "beyond the range of a double",
+        "To store a single item, use PUT /v1/items/{key}/{name}.");
   if (elements->size() > limits::turn_item_changes)
     return Problem{.code = Code::body_too_large,
                    .detail = "one call can make at most " + std::to_string(limits::turn_item_changes) +
@@ -187,24 +216,25 @@ void append_entry(std::string& out, const Item& item) {
       .append(",\"type\":")
       .append(json::quoted(item.type));
   const std::string_view content = item.content ? item.content->bytes() : "";
-  const std::string type = http::media_type(item.type);
+
   if (!item.content)
     out.append(",\"bytes\":").append(std::to_string(item.bytes));
-  else if ((type == "application/json" || type.ends_with("+json")) && json::is_valid(content))
+  else if (is_json_type(item.type) && json::is_valid(content))
     out.append(",\"json\":").append(content);
-  else if (type.starts_with("text/") && is_utf8(content))
+  else if (http::media_type(item.type).starts_with("text/") && is_plain_text(content))
     out.append(",\"text\":").append(json::quoted(content));
   else
     out.append(",\"base64\":\"").append(encode_padded_base64(content)).append("\"");
   out += '}';
 }
 
-// Returns the same target with another value for `after`.
-std::string link_after(std::string_view target, std::string_view name) {
+// Returns the same target with another value for `after`. That makes one bound redundant, which is dropped so that the link stays short enough for a request.
+std::string link_after(std::string_view target, std::string_view name, bool reverse) {
   std::string link = std::string(take_until(target, '?')) + '?';
   while (!target.empty()) {
     const std::string_view parameter = take_until(target, '&');
-    if (!parameter.empty() && http::percent_decode(parameter.substr(0, parameter.find('='))) != "after")
+    const auto field = http::percent_decode(parameter.substr(0, parameter.find('=')));
+    if (!parameter.empty() && field != "after" && field != (reverse ? "end" : "start"))
       link.append(parameter).append("&");
   }
   return link + "after=" + http::percent_encode(name);
@@ -258,6 +288,9 @@ Result<std::vector<ItemChange>, Problem> parse_changes(std::string_view key, con
   if (http::find(head.fields, "if-match") || http::find(head.fields, "if-none-match"))
     return bad_request("items have no versions, so a change cannot have If-Match or If-None-Match",
                        "Read and change the item in a handler, whose turn is a transaction.");
+  if (http::find(head.fields, "content-encoding").value_or("identity") != "identity")
+    return bad_request("a change to items cannot have a Content-Encoding",
+                       "Send the body as it is. To store compressed data, say so in its media type.");
   if (head.method == "DELETE" && !body.empty()) return bad_request("a DELETE cannot have a body");
   if (!target.encoded_name && head.method == "DELETE") return as_list(parse_range_deletion(target));
   if (!target.encoded_name)
@@ -307,7 +340,8 @@ std::string render_page(const Scan& scan, std::string_view target) {
   page += ']';
   if (scan.read().names.empty())
     page += ",\"next\":" +
-            (scan.has_more() ? json::quoted(link_after(target, scan.items().back().name)) : "null");
+            (scan.has_more() ? json::quoted(link_after(target, scan.items().back().name, scan.read().reverse))
+                             : "null");
   return page + "}\n";
 }
 

@@ -19,7 +19,8 @@ Result<Step, api::Problem> step_in(std::string_view key, std::string_view target
   if (!job || !*job || !target.empty())
     return api::Problem{
         .code = Code::bad_request,
-        .detail = "a step is at /v1/steps/{key}/{id}/{name}, without parameters",
+        .detail = job && *job ? "a step takes no parameters"
+                              : "the id in /v1/steps/{key}/{id}/{name} must be 32 hex digits",
         .remedy = "Use the job's Ringside-Message-Id as the id. Other requests can't have steps."};
   if (!name || name->empty() || name->size() > limits::step_name_bytes)
     return api::Problem{Code::bad_request, "a step's name must be percent-encoded, and have 1 to " +
@@ -77,6 +78,9 @@ void StepCall::record() {
       !std::ranges::all_of(type, [](char c) { return c >= ' ' && c <= '~'; }))
     return refuse({Code::bad_request, "Content-Type must be ASCII, and at most " +
                                           std::to_string(limits::step_type_bytes) + " bytes"});
+  for (const char* name : {"If-Match", "If-None-Match", "Content-Encoding"})
+    if (http::find(request().http().fields, name))
+      return refuse({Code::bad_request, std::string("a step cannot have ") + name});
   step_.result = keys::Value::make(request_body().kept(), type);
 
   const auto edit = [this](const keys::StateSnapshot& snapshot) -> std::optional<keys::Change> {

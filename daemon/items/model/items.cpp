@@ -151,6 +151,12 @@ bool ItemsType::apply(keys::Draft& draft) const {
   for (const ItemsWereRead& read : change.preconditions.of<ItemsWereRead>())
     if (before && !before->follows_from(read.version, draft.commit->request.transaction_id)) return false;
 
+  // A handler that has erased its key may still send notifications, but must not bring back the key's data.
+  const auto stores = [](const ItemChange& each) {
+    return std::holds_alternative<Put>(each) && std::get<Put>(each).content;
+  };
+  if (draft.commit->request.has_erased() && std::ranges::any_of(changes, stores)) return false;
+
   std::vector<ItemChange> all;
   if (change.erases && before) all.emplace_back(Range());
   all.insert(all.end(), changes.begin(), changes.end());
@@ -167,9 +173,11 @@ std::string ItemsType::add_usage(keys::TurnUsage& used, const keys::Operations& 
     ++used.count;
     used.bytes += size_of(change);
   }
-  if (used.count <= limits::turn_item_changes && used.bytes <= limits::turn_item_bytes) return {};
-  return "make at most " + std::to_string(limits::turn_item_changes) + " changes to items, of " +
-         print_size(limits::turn_item_bytes) + " in total";
+  if (used.count > limits::turn_item_changes)
+    return "make at most " + std::to_string(limits::turn_item_changes) + " changes to items";
+  if (used.bytes > limits::turn_item_bytes)
+    return "put at most " + print_size(limits::turn_item_bytes) + " into items";
+  return {};
 }
 
 }  // namespace ringside::items
