@@ -11,11 +11,14 @@ class JavaScriptLibrary(libraries.JavaScript, ClusterTest):
     @classmethod
     def install(cls):
         super().install()
-        for name in ("items.mjs", "fakes.test.mjs", "daemon.test.mjs", "types.mts"):
+        for name in ("items.mjs", "fakes.test.mjs", "connection.test.mjs", "daemon.test.mjs", "types.mts"):
             shutil.copy(libraries.APPS / name, cls.home)
 
     def test_the_fakes_behave_like_ringside(self):
         self.shell("node fakes.test.mjs")
+
+    def test_the_http_client_copes_with_any_response(self):
+        self.shell("timeout 120 node connection.test.mjs")
 
     def test_the_types_accept_only_correct_calls(self):
         self.shell("node node_modules/typescript/bin/tsc --noEmit --strict --module nodenext --types node types.mts")

@@ -76,7 +76,7 @@ class ItemRules:
         self.in_turn(put_all({"a/1": 1, "a/2": 2, "b": 0}))
         self.in_turn(change)
         self.assertEqual(self.in_turn(lambda turn: dict(turn.items.list())), {"a/2": 2, "a/3": [3], "c": 6, "d": 5})
-        self.in_turn(lambda turn: turn.items.delete_range(prefix=""))
+        self.in_turn(lambda turn: turn.items.delete_all())
         self.assertEqual(self.in_turn(lambda turn: turn.items.count()), 0)
 
     def test_bad_input_raises_at_the_call_and_the_turn_goes_on(self):
@@ -87,7 +87,8 @@ class ItemRules:
             self.assertRaisesRegex(ValueError, "'big' has 1048577 bytes", turn.items.put, "big", bytes(MIB + 1))
             self.assertRaises(TypeError, turn.items.put, "set", {1})
             self.assertRaises(TypeError, turn.items.get_many, "name")
-            self.assertRaisesRegex(ValueError, 'prefix=""', turn.items.delete_range)
+            for bounds in ({}, {"prefix": ""}):
+                self.assertRaisesRegex(ValueError, "delete_all", turn.items.delete_range, **bounds)
             self.assertRaisesRegex(ValueError, "`end` is empty", turn.items.delete_range, end="")
             self.assertRaisesRegex(ValueError, "comes after", turn.items.delete_range, start="z", end="a")
             self.assertRaisesRegex(ValueError, "`limit`", turn.items.list, limit=-1)
@@ -166,7 +167,8 @@ class Fakes(unittest.TestCase):
         turn = ringside.Turn("k")
         turn.broadcast_live("token", key="room")
         turn.emit_live("1", [1])
-        self.assertEqual((turn.live, turn.effects), ([("room", {"broadcast": True, "text": "token"}), ("k", {"socket": "1", "json": [1]})], []))
+        self.assertEqual((turn.live_effects, turn.effects),
+                         ([{"key": "room", "broadcast": True, "text": "token"}, {"key": "k", "socket": "1", "json": [1]}], []))
 
     def test_a_stream_is_paged_backwards(self):
         turn = ringside.Turn("k")
@@ -194,6 +196,18 @@ class Fakes(unittest.TestCase):
         self.assertRaisesRegex(TypeError, "step_async", turn.step, "sync", work)
         self.assertEqual([asyncio.run(turn.step_async(*step)) for step in (("old", work), ("new", work), ("plain", len))], [0, [1], 64])
         self.assertEqual(turn.steps, {"old": 0, "new": [1], "plain": 64})
+
+    def test_a_failed_step_can_be_retried_with_the_idempotency_key_that_all_libraries_derive(self):
+        turn = ringside.Turn("k", message_id="1")
+        self.assertRaises(ZeroDivisionError, turn.step, "é", lambda _: 1 / 0)
+        self.assertRaises(ZeroDivisionError, asyncio.run, turn.step_async("é", lambda _: 1 / 0))
+        self.assertEqual(turn.step("é", str), "0b54d42a0d9a00bd9a66c8c63466fbc0b8d4a70dabae2445278108ad417210c0")
+
+    def test_a_misused_call_raises(self):
+        for options, text in (({"method": "get"}, "cannot have a body"), ({"idempotency_key": ""}, "cannot be empty"),
+                              ({"headers": {"A: b": "c"}}, "header name"), ({"headers": {"content-Length": "0"}}, "the library sets"),
+                              ({"headers": {"Ringside-Call-Chain": ""}}, "the library sets")):
+            self.assertRaisesRegex(ValueError, text, ringside.Turn("k").call, "b", "/", 1, **options)
 
     def test_a_misused_step_raises(self):
         turn = ringside.Turn("k", message_id="m")
@@ -299,6 +313,7 @@ class PlayedApi(unittest.TestCase):
         self.assertEqual(self.headers, {"Ringside-Effects": '[{"put":"a","json":1}]'})
         self.assertRaises(ringside.Error, self.in_turn, catch(lambda turn: turn.close("s"), schedule), failure(409, "stream_conflict"))
         self.assertRaises(OSError, self.in_turn, catch(schedule), None)
+        self.assertRaises(ringside.Error, self.in_turn, catch(schedule), failure(504, "timeout", "maybe"))
 
     def test_an_option_cannot_add_a_header(self):
         self.assertRaisesRegex(ValueError, "line break", self.in_turn, lambda turn: turn.send("b", "/", cron="* * * * *\r\nRingside-Key: x"))
@@ -328,6 +343,29 @@ class PlayedApi(unittest.TestCase):
 
         self.assertEqual(self.in_turn(call, (200, {"Transfer-Encoding": "chunked"}, b"2;x=y\r\n[1\r\nA\r\n,2,3,4,56]\r\n0\r\nA: b\r\n\r\n")), [1, 2, 3, 4, 56])
         self.assertRaises(OSError, self.in_turn, call, (200, {"Content-Length": "3", "Connection": "close"}, b"12"))
+
+    def test_an_interim_response_is_skipped_and_a_malformed_one_raises_although_the_connection_stays_open(self):
+        def call(turn):
+            return turn.call("b", "/")
+
+        chunked = {"Transfer-Encoding": "chunked"}
+        self.assertEqual(self.in_turn(call, (102, {}, b"HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n7")), 7)
+        for reply in ((101, {}, b""), (200, {"Content-Length": "-1"}, b""), (200, chunked, b"z\r\n"), (200, chunked, b"1\r\n12\r\n0\r\n\r\n"),
+                      (200, chunked, b"0" * MIB)):
+            self.assertRaises(ConnectionError, self.in_turn, call, reply)
+
+    def test_async_calls_work_after_a_fork(self):
+        def call():
+            self.in_turn(lambda turn: asyncio.run(asyncio.wait_for(turn.call_async("b", "/"), WAIT_SECONDS)))
+
+        call()
+        if (child := os.fork()) == 0:
+            try:
+                call()
+                os._exit(0)
+            finally:
+                os._exit(1)
+        self.assertEqual(os.waitpid(child, 0)[1], 0)
 
     def test_a_connection_is_reused_until_it_is_closed_but_not_after_a_fork(self):
         def call():
@@ -490,7 +528,13 @@ class WithDaemon(ItemRules, SharedClusterTest):
                 self.assertEqual(raised.exception.status, 400, options)
             for options in ({"ttl": "a week"}, {"expires_at": "noon"}, {"retention": "100"}):
                 self.assertRaises(ringside.Error, turn.append, "s", "refused", **options)
-            self.assertRaises(ringside.Error, turn.disconnect_all, 1000, "x" * 124)
+            self.assertRaisesRegex(ValueError, "limit is 123", turn.disconnect_all, 1000, "é" * 62)
+            for code in (999, 1004, 1006, 1015, 2999, 5000, "1000"):
+                self.assertRaisesRegex(ValueError, "close code", turn.disconnect, "1", code)
+            for code in (1000, 1003, 1007, 1014, 3000, 4999):
+                turn.disconnect_all(code, "x" * 123)
+            for field in ("ttl", "alarm", "socket_ttl"):
+                self.assertRaisesRegex(ValueError, f"{field} must be a duration", setattr, turn, field, "soon")
             turn.send("b", "/due", name="tea", cron="0 2 29 2 * Europe/Berlin")
             turn.append("s", "kept", ttl="36500d", retention="999MiB")
             turn.send("c", "/far", delay="36500d", every="100ms", timeout="36500d")
@@ -537,6 +581,22 @@ class WithDaemon(ItemRules, SharedClusterTest):
         client, socket = self.connect()
         for key in (self.other, self.key):
             self.assertEqual(self.in_turn(speak, key, status=500), ((1, b"token"), (1, b"[1]")))
+
+    def test_live_output_stops_when_its_turn_has_ended(self):
+        ended = self.in_turn(lambda turn: turn)
+        self.assertRaises(ringside.TurnAborted, ended.broadcast_live, "late", key=self.other)
+        self.assertRaises(ringside.TurnAborted, ended.emit_live, "0" * 32, "late")
+
+    def test_a_request_without_a_turn_can_read_items_and_send_live_output_but_has_no_effects(self):
+        def handler(turn, _):
+            self.assertRaisesRegex(RuntimeError, "without a turn", turn.items.put, "b", 1)
+            self.assertRaisesRegex(RuntimeError, "without a turn", turn.send, "b", "/", cron="0 2 * * *")
+            turn.broadcast_live("hello")
+            return 200, turn.items.names()
+
+        self.in_turn(put_all({"a": 1}))
+        answer = self.host.get(route(self.key, self.handle(handler)), headers={"Accept": "text/event-stream"}, timeout=WAIT_SECONDS)
+        self.assertEqual((answer.json(), self.jobs()), (["a"], []))
 
     def test_a_stream_is_paged_backwards_and_followed_from_a_position(self):
         self.assertEqual(self.in_turn(pages), [])

@@ -58,7 +58,7 @@ async function serve(request, response, turn) {
   } else if (turn.event === "close") {
     turn.alarm = KEEP_UNUSED; // items have no TTL, so an alarm cleans up after the last visitor
   } else if (request.url === "/alarm") {
-    if (!Object.keys(await turn.sockets()).length) turn.items.deleteRange({prefix: ""});
+    if (!Object.keys(await turn.sockets()).length) turn.items.deleteAll();
   } else {
     return response.writeHead(200, {"Content-Type": "text/html"}).end(PAGE);
   }

@@ -125,8 +125,12 @@ func change(method, path, chain string, body []byte, header http.Header) error {
 	return err
 }
 
+func get(path, chain string) (response, error) {
+	return callWithRetries("GET", path, chain, nil, nil, true)
+}
+
 func getJSON(path, chain string, into any) error {
-	reply, err := call("GET", path, chain, nil, nil)
+	reply, err := get(path, chain)
 	if err != nil {
 		return err
 	}
@@ -165,36 +169,54 @@ func roundTrip(method, path, chain, token string, body []byte, header http.Heade
 	return reply, err
 }
 
-const maxAttempts, firstBackoff, longestBackoff = 6, 100 * time.Millisecond, 2 * time.Second
+func callWithRetries(method, path, chain string, body []byte, header http.Header, isIdempotent bool) (reply response, err error) {
+	err = retry(isIdempotent, func() (err error) {
+		reply, err = call(method, path, chain, body, header)
+		return err
+	})
+	return reply, err
+}
 
-// callWithRetries is call with exponential backoff and jitter, for about three seconds unless Retry-After asks for more.
+const retryTime, firstBackoff, longestBackoff = 10 * time.Second, 50 * time.Millisecond, time.Second
+
+// retry repeats a call after transient failures, with exponential backoff and jitter, for long enough that a key can fail over.
 // A call that may have been executed is only retried if it is idempotent.
-func callWithRetries(method, path, chain string, body []byte, header http.Header, isIdempotent bool) (response, error) {
-	for attempt := 1; ; attempt++ {
-		reply, err := call(method, path, chain, body, header)
-		if err == nil || attempt == maxAttempts || !isRetryable(err, isIdempotent) {
-			return reply, err
+func retry(isIdempotent bool, attempt func() error) error {
+	for deadline, backoff := time.Now().Add(retryTime), firstBackoff; ; backoff *= 2 {
+		err := attempt()
+		if err == nil || !isRetryable(err, isIdempotent) {
+			return err
+		} else if backoff > longestBackoff {
+			backoff = longestBackoff
 		}
-		backoff := firstBackoff << (attempt - 1)
+		pause := backoff + time.Duration(rand.Int63n(int64(backoff/4)))
 		var refusal *ResponseError
-		if errors.As(err, &refusal) && refusal.retryAfter > backoff {
-			backoff = refusal.retryAfter
+		if errors.As(err, &refusal) && refusal.retryAfter > pause {
+			pause = refusal.retryAfter
 		}
-		if backoff > longestBackoff { // the caller's key is blocked for as long as we wait
-			return reply, err
+		if time.Until(deadline) < pause {
+			return err
 		}
-		time.Sleep(backoff + time.Duration(rand.Int63n(int64(backoff/4))))
+		time.Sleep(pause)
 	}
 }
 
+// A timeout is missing because it has used up the caller's time, and a deadlock because it lasts until the caller's turn ends.
+var transientCodes = map[Error]bool{"app_down": true, "app_error": true, "circuit_open": true, "draining": true, "key_moved": true,
+	"key_queue_full": true, "no_owner": true, "not_joined": true, "not_owner": true, "overloaded": true, "peer_unreachable": true,
+	"state_not_stored": true, "state_unconfirmed": true, "store_unreachable": true}
+
 func isRetryable(err error, isIdempotent bool) bool {
 	var refusal *ResponseError
-	if !errors.As(err, &refusal) {
-		return isIdempotent && err != errNoAddress || errors.Is(err, syscall.ECONNREFUSED)
+	if errors.As(err, &refusal) {
+		return transientCodes[refusal.Code] && (refusal.wasNotExecuted || isIdempotent)
 	}
-	// A 504 is final: a timeout has used up the time, and a deadlock lasts until the caller's turn ends.
-	isTransient := refusal.Code == "not_owner" || refusal.Status == 429 || refusal.Status == 502 || refusal.Status == 503
-	return refusal.Code != "" && isTransient && (refusal.wasNotExecuted || isIdempotent)
+	return isIdempotent && err != errNoAddress || neverConnected(err)
+}
+
+// A Unix socket doesn't exist while ringside is down.
+func neverConnected(err error) bool {
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, os.ErrNotExist)
 }
 
 // fields are headers. The empty ones are not sent.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"strings"
 )
 
 // Call sends a request to another key's handler, waits for the response, and decodes its JSON into a pointer, unless that is nil.
@@ -23,7 +24,9 @@ func (t *Turn[V]) Call(key, path string, body, into any, options ...Options) err
 		checkPath(path)
 		method, header := requestOf(options)
 		var text json.RawMessage
-		if body != nil {
+		if body != nil && (method == "GET" || method == "HEAD") {
+			refuse("a %s request cannot have a body; pass nil", method)
+		} else if body != nil {
 			text = encode(body)
 		}
 		var reply response
@@ -42,16 +45,20 @@ func (t *Turn[V]) Call(key, path string, body, into any, options ...Options) err
 }
 
 var validMethod = regexp.MustCompile(`^[A-Z]+$`)
+var ownHeader = regexp.MustCompile(`(?i)^(connection|content-length|host|ringside-call-chain|ringside-token|transfer-encoding)$`)
 
 func requestOf(options []Options) (method string, header http.Header) {
 	given := Effect{"method": "POST", "headers": http.Header{}, "idempotency_key": false}.with("call", options)
 	method, _ = given["method"].(string)
 	extra, isHeader := given["headers"].(http.Header)
-	if !validMethod.MatchString(method) || !isHeader {
+	if method = strings.ToUpper(method); !validMethod.MatchString(method) || !isHeader {
 		refuse(`the option method must be a string such as "GET", and headers must be an http.Header`)
 	}
 	header = http.Header{}
 	for name, texts := range extra {
+		if ownHeader.MatchString(name) {
+			refuse("the library sets the header %s; leave it out", name)
+		}
 		header[http.CanonicalHeaderKey(name)] = texts
 	}
 	if timeout, ok := given["timeout"]; ok {
@@ -79,17 +86,22 @@ func (t *Turn[V]) callFake(key, path string, body json.RawMessage) (response, er
 }
 
 // Get decodes the stored value of another key into a pointer, and reports whether the key has one. It doesn't wait for that key's turn.
+// The turn's own key gives Value.
 func (t *Turn[V]) Get(key string, into any) (found bool, err error) {
 	err = try(func() {
 		checkKey(key)
 		var reply response
-		if t.isServed {
+		if key == t.Key {
+			if t.Value != nil {
+				reply.body = encode(t.Value)
+			}
+		} else if t.isServed {
 			var err error
-			if reply, err = callWithRetries("GET", pathOf("state", key, ""), t.chain, nil, nil, true); errors.Is(err, Error("no_state")) {
+			if reply, err = get(pathOf("state", key, ""), t.chain); errors.Is(err, Error("no_state")) {
 				return
 			}
 			must(err)
-		} else if value := t.Values[key]; value != nil {
+		} else if value := t.OtherValues[key]; value != nil {
 			reply.body = encode(value)
 		}
 		found = len(reply.body) > 0

@@ -55,7 +55,7 @@ func (e Effect) with(kind string, options []Options) Effect {
 func (t *Turn[V]) add(effect Effect) {
 	t.lock.Lock()
 	defer t.lock.Unlock()
-	t.checkOpen()
+	t.checkEffect()
 	checkLossless(reflect.ValueOf(effect))
 	if !effect.hasDoubtfulOption() || !t.isServed {
 		t.Effects = append(t.Effects, effect)

@@ -177,7 +177,7 @@ func (c ItemReader) get(name string) (Item, bool) {
 		}
 		return Item{}, false
 	}
-	reply, err := call("GET", pathOf("items", c.key, name), chain, nil, nil)
+	reply, err := get(pathOf("items", c.key, name), chain)
 	must(except(err, "not_found"))
 	return Item{name, reply.header.Get("Content-Type"), reply.body}, err == nil
 }
@@ -315,7 +315,7 @@ func fetchItems(path, chain string) (items []Item, hasMore bool, err error) {
 		}
 		Next string
 	}
-	reply, err := call("GET", path, chain, nil, nil)
+	reply, err := get(path, chain)
 	if err == nil {
 		err = json.Unmarshal(reply.body, &page)
 	}
@@ -353,7 +353,7 @@ func splitItemChanges(effects []Effect) (items, others []Effect) {
 func (t *Turn[V]) changeItems(effect Effect, size int) {
 	t.lock.Lock()
 	defer t.lock.Unlock()
-	t.checkOpen()
+	t.checkEffect()
 	t.checkKeyed()
 	if t.itemChanges == turnItemChanges || t.itemBytes+size > turnItemBytes {
 		refuse("a turn can make %d item changes of %d bytes in total; send the rest to this key as a message", turnItemChanges, turnItemBytes)

@@ -1,10 +1,7 @@
 package ringside
 
 import (
-	"errors"
 	"net/http"
-	"os"
-	"syscall"
 	"time"
 )
 
@@ -31,7 +28,7 @@ func (t *Turn[V]) Cancel(name string, options ...Options) {
 func Send(key, path string, body any, options ...Options) error {
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(100 * time.Millisecond) {
 		err := message(key, path, body, options).apply("", "", http.Header{})
-		if !errors.Is(err, syscall.ECONNREFUSED) && !errors.Is(err, os.ErrNotExist) || time.Now().After(deadline) {
+		if !neverConnected(err) || time.Now().After(deadline) {
 			return err
 		}
 	}

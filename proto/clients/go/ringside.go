@@ -15,15 +15,16 @@ import (
 const stateBytes = 4096 // the largest value that ringside accepts in a header
 
 // A Turn is what one request reads and changes. A test makes one as a literal, and needs no daemon.
-// Methods without an error result panic on data that would not survive as JSON, and on a change after the response headers were sent.
+// Methods without an error result panic on data that would not survive as JSON, on a change after the response headers were sent,
+// and on an effect in a request that runs without a turn.
 // Several goroutines may call its methods, but only one may use its fields, and only while no method is running.
 type Turn[V any] struct {
 	Key               string   // empty in a request without a key
 	Sender, MessageID string   // of a message
 	Attempt           int      // of a message, from 1
 	Value             *V       // up to 1 MiB as JSON; nil: the key has no value
-	TTL               string   // the lifetime of the value: "30m"
-	Alarm             string   // "30s", a time of RFC 3339, or "off"
+	TTL               string   // the lifetime of the value: "30m"; SetTTL checks it
+	Alarm             string   // "30s", a time of RFC 3339, or "off"; SetAlarm checks it
 	Effects           []Effect // the effects that have not gone to ringside yet; in a test, all of them
 	Followed          *string  // the stream that was passed to Follow
 	FollowedFrom      string   // the position that was passed to Follow, such as "last=20"
@@ -37,7 +38,7 @@ type Turn[V any] struct {
 	// In a test, these fields stand in for ringside. Handle doesn't use them.
 	Streams     map[string][]any          // by "KEY/NAME": what Read returns and AppendLive extends
 	Presence    map[string]any            // by socket id: what Sockets decodes
-	Values      map[string]any            // by key: what Get decodes
+	OtherValues map[string]any            // by key: what Get decodes
 	StoredItems map[string]map[string]any // by key and name: what Items and ItemsOf read, and Items changes
 	Steps       map[string]any            // by name: the results that Step returns and records
 	LiveEffects []Effect                  // what BroadcastLive and EmitLive have sent, each with its "key"
@@ -48,6 +49,7 @@ type Turn[V any] struct {
 	original                json.RawMessage // the value as ringside sent it, which may have more than V can hold
 	sent                    [5]string       // the result of snapshot when the head left
 	isServed, hasLeft       bool
+	lacksTurn               bool // ringside runs the request without a turn, as it does a long poll
 	isCached                bool // the value came from the cache, so ringside doesn't know that the handler has seen it
 
 	lock                   sync.Mutex
@@ -63,11 +65,19 @@ func (t *Turn[V]) checkOpen() {
 	}
 }
 
+// Without a turn, an effect that went through the API would be committed at once, even if the handler then failed.
+func (t *Turn[V]) checkEffect() {
+	if t.checkOpen(); t.lacksTurn {
+		refuse("this request runs without a turn, so it cannot have effects or change items; use Call or ringside.Send")
+	}
+}
+
 func (t *Turn[V]) begin(header http.Header) (err error) {
 	t.Key, _ = url.PathUnescape(header.Get("Ringside-Key"))
 	t.Sender, _ = url.PathUnescape(header.Get("Ringside-Sender"))
 	t.Attempt, _ = strconv.Atoi(header.Get("Ringside-Attempt"))
 	t.MessageID, t.chain = header.Get("Ringside-Message-Id"), header.Get("Ringside-Call-Chain")
+	t.lacksTurn = header.Get("Ringside-Turn") == "none"
 	t.Socket, t.Event = header.Get("Ringside-Socket"), header.Get("Ringside-Socket-Event")
 	t.CloseCode, _ = strconv.Atoi(header.Get("Ringside-Socket-Code"))
 	t.Attachment = rawJSON(header.Get("Ringside-Socket-State"))

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"reflect"
 	"regexp"
+	"unicode/utf8"
 )
 
 // Attach sets the attachment of the event's socket, in "open" or "message": up to 1 KiB as JSON. nil deletes it.
@@ -26,7 +27,7 @@ func (t *Turn[V]) Emit(socket string, data any, options ...Options) {
 }
 
 // BroadcastLive is like Broadcast, but sends at once, to the sockets of any key, and isn't undone if the turn fails.
-// Unlike AppendLive, it goes on working after the turn has been aborted, so a long job should also watch its request's context.
+// The error wraps ErrTurnAborted once the turn has ended.
 func (t *Turn[V]) BroadcastLive(key string, data any, options ...Options) error {
 	return try(func() { t.sendLive(key, Effect{"broadcast": true}.with("broadcast", options).withFrame(data)) })
 }
@@ -41,7 +42,11 @@ func (t *Turn[V]) sendLive(key string, effect Effect) {
 	checkKey(key)
 	checkLossless(reflect.ValueOf(effect))
 	if t.isServed {
-		must(effect.apply(key, "", http.Header{})) // with the call chain, it would wait for the commit
+		chain, header := "", http.Header{}
+		if t.Key != "" && !t.lacksTurn { // lets ringside refuse the output of a turn that has ended
+			chain, header = t.chain, fields{"Ringside-Live": "true"}.header()
+		}
+		must(retry(false, func() error { return effect.apply(key, chain, header) }))
 		return
 	}
 	t.lock.Lock()
@@ -51,14 +56,34 @@ func (t *Turn[V]) sendLive(key string, effect Effect) {
 }
 
 // Disconnect closes a socket of this key if the turn is stored. The normal code is 1000, and an app's own are 4000 to 4999.
-// The reason has up to 123 bytes. An empty id panics.
+// The reason has up to 123 bytes. An empty id, or a bad code or reason, fails the turn. Use TryDisconnect if they come from a user.
 func (t *Turn[V]) Disconnect(socket string, code int, reason string) {
-	t.add(Effect{"disconnect": socketID(socket), "code": code, "reason": reason})
+	t.add(Effect{"disconnect": socketID(socket)}.withClose(code, reason))
+}
+
+// TryDisconnect is like Disconnect, but returns an error for a bad argument, after which the turn can go on.
+func (t *Turn[V]) TryDisconnect(socket string, code int, reason string) error {
+	return try(func() { t.Disconnect(socket, code, reason) })
 }
 
 // DisconnectAll is like Disconnect, but closes all sockets of this key. The option {"except": ID} leaves one open.
 func (t *Turn[V]) DisconnectAll(code int, reason string, options ...Options) {
-	t.add(Effect{"disconnect": true, "code": code, "reason": reason}.with("disconnect", options))
+	t.add(Effect{"disconnect": true}.withClose(code, reason).with("disconnect", options))
+}
+
+// TryDisconnectAll is like DisconnectAll, but returns an error for a bad argument, after which the turn can go on.
+func (t *Turn[V]) TryDisconnectAll(code int, reason string, options ...Options) error {
+	return try(func() { t.DisconnectAll(code, reason, options...) })
+}
+
+func (e Effect) withClose(code int, reason string) Effect {
+	if !(1000 <= code && code <= 1003 || 1007 <= code && code <= 1014 || 3000 <= code && code <= 4999) {
+		refuse("the close code must be 1000 to 1003, 1007 to 1014, or 3000 to 4999, not %d", code)
+	} else if len(reason) > 123 || !utf8.ValidString(reason) {
+		refuse("the reason must be at most 123 bytes of UTF-8, not %.130q", reason)
+	}
+	e["code"], e["reason"] = code, reason
+	return e
 }
 
 // Sockets decodes the stored attachments of this key's sockets into a pointer to a map, by id.

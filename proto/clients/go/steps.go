@@ -24,20 +24,24 @@ func Step[V, R any](t *Turn[V], name string, run func(idempotencyKey string) (R,
 	var result R
 	err := try(func() {
 		t.claimStep(name)
+		hasSucceeded := false
+		defer func() {
+			if !hasSucceeded {
+				t.releaseStep(name) // so that the handler can retry it
+			}
+		}()
 		text := t.recordedStep(name)
 		if text == nil {
 			digest := sha256.Sum256([]byte(t.MessageID + "/" + name))
 			fresh, err := run(hex.EncodeToString(digest[:]))
-			if err != nil {
-				t.releaseStep(name)
-				must(err)
-			}
+			must(err)
 			text = encode(fresh)
 			t.recordStep(name, text)
 		}
 		if err := decode(text, &result); err != nil {
 			refuse("the result of the step %q cannot be decoded: %w", name, err)
 		}
+		hasSucceeded = true
 	})
 	return result, err
 }
@@ -71,7 +75,7 @@ func (t *Turn[V]) stepPath(name string) string {
 // recordedStep returns nil if the step has no result yet.
 func (t *Turn[V]) recordedStep(name string) json.RawMessage {
 	if t.isServed {
-		reply, err := callWithRetries("GET", t.stepPath(name), t.chain, nil, nil, true)
+		reply, err := get(t.stepPath(name), t.chain)
 		if errors.Is(err, Error("not_found")) {
 			return nil
 		}

@@ -40,6 +40,9 @@ func (t *Turn[V]) Follow(stream string, options ...Options) {
 			refuse("cannot follow a stream from %q; pass a count as last, or an offset that ringside has returned", position)
 		}
 	}
+	if position == "last=0" {
+		position = "offset=now"
+	}
 	t.Followed, t.FollowedFrom = &stream, position
 }
 
@@ -82,10 +85,10 @@ func (t *Turn[V]) Read(key, stream string, last int, into any) error {
 	return err
 }
 
-// ReadBefore pages backwards through a JSON stream. It is like Read, but returns the last entries before an offset,
+// ReadPage pages backwards through a JSON stream. It is like Read, but returns the last entries before an offset,
 // or before the stream's end if the offset is empty. Pass the returned offset to get the next older page.
 // An empty page means that you have reached the beginning.
-func (t *Turn[V]) ReadBefore(key, stream, before string, last int, into any) (start string, err error) {
+func (t *Turn[V]) ReadPage(key, stream, before string, last int, into any) (start string, err error) {
 	if last < 1 {
 		return "", fmt.Errorf("a page must have at least 1 entry, not %d", last)
 	}
@@ -100,7 +103,7 @@ func (t *Turn[V]) read(key, stream, before string, last int, into any) (start st
 	if last > 0 {
 		query = queryOf("last", strconv.Itoa(last), "before", before)
 	}
-	reply, err := call("GET", pathOf("stream", key, stream)+query, t.chain, nil, nil)
+	reply, err := get(pathOf("stream", key, stream)+query, t.chain)
 	if errors.Is(err, Error("no_stream")) {
 		return before, decode([]byte("[]"), into)
 	} else if err != nil {
@@ -117,7 +120,7 @@ func (t *Turn[V]) readFake(key, stream, before string, last int, into any) (stri
 	if before != "" {
 		end, err := strconv.Atoi(before)
 		if err != nil || end < 0 || end > len(entries) {
-			return "", fmt.Errorf("%w: %q is not an offset that ReadBefore has returned", Error("bad_offset"), before)
+			return "", fmt.Errorf("%w: %q is not an offset that ReadPage has returned", Error("bad_offset"), before)
 		}
 		entries = entries[:end]
 	}

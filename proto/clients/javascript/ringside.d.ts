@@ -38,7 +38,7 @@ export interface ItemRange {
 export interface ListOptions extends ItemRange {
   /** Continues after this name, in the direction of reading. Pass the last name of the previous page. */
   after?: string;
-  /** The most items to return, 1 or more. Without it, you get all of them. */
+  /** The most items to return. Without it, you get all of them. */
   limit?: number;
   /** Reads from the last name to the first. `start` and `end` keep their meaning. */
   reverse?: boolean;
@@ -67,14 +67,16 @@ export interface Items<Item = any> extends ReadonlyItems<Item> {
   put(name: string, value: Item): void;
   /** A missing item is no error. */
   delete(name: string): void;
-  /** Needs at least one condition. `{prefix: ""}` deletes all items. */
+  /** Needs a condition that isn't empty, so that a prefix which is empty by accident can't delete everything. */
   deleteRange(range: ItemRange): void;
+  /** Deletes all of the key's items. */
+  deleteAll(): void;
 }
 
 export interface CallOptions {
   /** POST by default. */
   method?: string;
-  headers?: Record<string, string>;
+  headers?: Record<string, string> | Iterable<readonly [string, string]>;
   /** The time limit of each attempt: "5s". */
   timeout?: string;
   /** Lets the library retry a call that may already have run. `true` generates a key for this call. ringside stores the response. */
@@ -119,7 +121,7 @@ export class Turn<Value = any, Item = any> {
   value: Value | undefined;
   /** The key's ordered collection, for data that outgrows the value. In a test, it's kept in memory. */
   readonly items: Items<Item>;
-  /** The lifetime of the value: "30m". Set it with each change. */
+  /** The lifetime of the value: "30m". Set it with each change. Assigning a mistyped `ttl`, `alarm` or `socketTtl` throws a TypeError. */
   ttl: string;
   /** "30s", a time of RFC 3339, or "off". Empty keeps the alarm as it is. */
   alarm: string;
@@ -150,24 +152,25 @@ export class Turn<Value = any, Item = any> {
   /** Only in tests: responds to `call`. Throw a RingsideError to simulate a failure. */
   onCall: ((key: string, path: string, body: any, options: CallOptions & {method: string}) => unknown) | undefined;
   /** Only in tests: what `broadcastLive` and `emitLive` have sent, as effects with a `key`. */
-  readonly liveOutput: ReadonlyArray<Record<string, unknown>>;
+  readonly liveEffects: ReadonlyArray<Record<string, unknown>>;
   /** Only in tests: the recorded result of each step. Pass it to another Turn to simulate a retry. */
   steps: Record<string, unknown>;
 
   /** The items of any key. Those of another key are read outside this turn, so two reads may see different commits. */
   itemsOf<Other = any>(key: string): ReadonlyItems<Other>;
-  /** The stored value of another key, or `undefined` if it has none. */
+  /** The stored value of another key, or `undefined` if it has none. The turn's own key gives `value`. */
   get<Other = any>(key: string): Promise<Other | undefined>;
   /**
    * Sends a request to another key, and returns its decoded JSON response, or `undefined` if that's empty. It isn't rolled back with
    * this turn. `path` is percent-encoded, and `body` becomes JSON. Rejects with a RingsideError unless the status is 2xx.
-   * ringside's transient errors are retried for about 7 seconds if the request wasn't executed, is a read, or has an idempotency key.
+   * ringside's transient errors are retried for up to 10 seconds if the request wasn't executed, is a read, or has an idempotency key.
    */
   call<Result = any>(key: string, path: string, body?: unknown, options?: CallOptions): Promise<Result>;
   /**
    * Only in a job. Returns the result that an earlier attempt recorded under `name`, or else runs the function and records its result
    * at once: up to 1 MiB of JSON, with `null` for `undefined`. A step that is interrupted runs again, with the same idempotency key.
-   * `name` has 1 to 256 bytes, and can be used once per attempt. Don't change the turn in the function, because a retry skips it.
+   * `name` has 1 to 256 bytes, and can be used once per attempt, unless its step has failed.
+   * Don't change the turn in the function, because a retry skips it.
    */
   step<Result>(name: string, run: (idempotencyKey: string) => Result | Promise<Result>): Promise<Result>;
   /**
@@ -198,7 +201,10 @@ export class Turn<Value = any, Item = any> {
   broadcastLive(data: unknown, options?: {key?: string; except?: string; event?: string}): Promise<void>;
   /** Like `broadcastLive`, but to one socket. One that is gone is no error. */
   emitLive(socket: string, data: unknown, options?: {key?: string; event?: string}): Promise<void>;
-  /** Closes a socket of this key if the turn is stored, by default with 1000. An app's own codes are 4000 to 4999. `reason` has up to 123 bytes. */
+  /**
+   * Closes a socket of this key if the turn is stored, by default with 1000. An app's own codes are 4000 to 4999.
+   * `reason` has up to 123 bytes. Throws for a bad code or reason.
+   */
   disconnect(socket: string, code?: number, reason?: string): void;
   /** Like `disconnect`, but closes all sockets of this key, or all but one. */
   disconnectAll(code?: number, reason?: string, options?: {except?: string}): void;
@@ -219,6 +225,8 @@ export class RingsideError extends Error {
   readonly apiStatus: number;
   /** One of the codes in config/guide/reference/errors.md, or empty if the response came from your app. */
   readonly code: string;
+  /** What went wrong, in words. */
+  readonly detail: string;
   /** The response body: decoded if it's JSON, and otherwise as text. */
   readonly body: any;
 }

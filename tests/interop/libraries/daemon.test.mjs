@@ -21,7 +21,7 @@ const app = http.createServer(listener(async (request, response, turn) => {
 const proxy = http.createServer((request, response) => {
   calls.push(`${request.method} ${request.url}`);
   const fault = faults.shift();
-  if (fault?.executed === "no") return response.writeHead(fault.status, {"Ringside-Error": fault.code, "Ringside-Executed": "no"}).end();
+  if (fault?.executed === "no") return response.writeHead(fault.status, {"Ringside-Error": fault.code, "Ringside-Executed": "no", ...fault.headers}).end();
   const headers = {...request.headers, host: new URL(API).host};
   request.pipe(http.request(API, {path: request.url, method: request.method, headers}, (reply) => {
     if (!fault) return reply.pipe(response.writeHead(reply.statusCode, reply.headers));
@@ -131,13 +131,14 @@ test("a call returns the other key's JSON, or throws its error", () => newKey()(
   await assert.rejects(turn.call("b", fails), {name: "RingsideError", apiStatus: 503, code: "", body: {left: 0}});
   assert.equal(calls.length, 1);
   await assert.rejects(turn.call("b", pathTo((_, {response}) => void response.write("ok"))), /succeeded, but its response isn't JSON/);
-  await assert.rejects(turn.call("b", echo, 1, {timeout: "soon"}), (error) => error.code === "bad_request" && error.body.executed === "no");
+  await assert.rejects(turn.call("b", echo, 1, {timeout: "soon"}), (error) => error.code === "bad_request" && error.detail === error.body.detail && error.body.executed === "no");
 }));
 
 test("a call is retried only when that is safe", () => newKey()(async (turn) => {
   for (const [fault, options, isRetried, expectedRuns] of [
     [BUSY, {}, true, 1], [{...BUSY, status: 504, code: "deadlock"}, {}, false, 0], [MOVED, {}, false, 1], [RESET, {}, false, 1],
     [MOVED, {method: "GET"}, true, 2], [MOVED, {idempotencyKey: true}, true, 1], [RESET, {idempotencyKey: "order-7"}, true, 1],
+    [RESET, {headers: {"Idempotency-Key": "order-8"}}, true, 1], [{...BUSY, headers: {"Retry-After": "60"}}, {}, false, 0],
   ]) {
     let runs = 0;
     faults.push(fault);

@@ -15,6 +15,8 @@ testItems((key = "k") => {
 
 test("other keys have the values and items that the test gives them", async () => {
   const turn = new Turn("k", undefined, {items: {own: 1}});
+  turn.value = 5;
+  assert.equal(await turn.get("k"), 5);
   turn.otherValues.b = [1];
   turn.otherItems.b = {y: 2, x: 1};
   (await turn.get("b")).push(2);
@@ -31,6 +33,11 @@ test("onCall responds to calls", async () => {
   await assert.rejects(turn.call("b", "/p", new Date()), /would not survive/);
   await assert.rejects(turn.call("b", "/p", 1, {method: "get"}), /cannot have a body/);
   await assert.rejects(turn.call("b", "/p", 1, {retries: 1}), /unknown option/);
+  await assert.rejects(turn.call("b", "/p", 1, {idempotencyKey: ""}), /cannot be empty/);
+  await assert.rejects(turn.call("b", "/p", 1, {headers: {"A: b\r\nC": "d"}}), /valid HTTP token/);
+  for (const headers of [{"content-Length": "0"}, new Headers({"Ringside-Call-Chain": "1"})]) {
+    await assert.rejects(turn.call("b", "/p", 1, {headers}), /the library sets/);
+  }
   turn.onCall = () => Promise.reject(new RingsideError(409, "", '{"left": 0}'));
   await assert.rejects(turn.call("b", "/p"), {apiStatus: 409, body: {left: 0}});
 });
@@ -55,7 +62,7 @@ test("live output is kept apart from the effects", async () => {
   const turn = new Turn("k");
   await turn.broadcastLive({n: 1}, {key: "room", except: "a"});
   await turn.emitLive("a", "hi");
-  assert.deepEqual(turn.liveOutput, [{key: "room", broadcast: true, json: {n: 1}, except: "a"}, {key: "k", socket: "a", text: "hi"}]);
+  assert.deepEqual(turn.liveEffects, [{key: "room", broadcast: true, json: {n: 1}, except: "a"}, {key: "k", socket: "a", text: "hi"}]);
   assert.deepEqual(turn.effects, []);
 });
 
@@ -66,5 +73,25 @@ test("a stream is paged backwards, and followed from a position", async () => {
   assert.deepEqual([newest.entries, older.entries, (await turn.readPage("s", {last: 2, before: older.start})).entries], [[2, 3], [1], []]);
   turn.follow("s", {offset: newest.end});
   assert.deepEqual([turn.followed, turn.followedFrom], ["s", {offset: "3"}]);
-  for (const options of [{offset: "now", last: 1}, {offset: "1; type=a"}, {last: 0}, {from: 1}]) assert.throws(() => turn.follow("s", options));
+  turn.follow("s", {last: 0});
+  assert.deepEqual(turn.followedFrom, {offset: "now"});
+  for (const options of [{offset: "now", last: 1}, {offset: "1; type=a"}, {last: -1}, {from: 1}]) assert.throws(() => turn.follow("s", options));
+});
+
+test("a failed step can be retried, with the idempotency key that all libraries derive", async () => {
+  const turn = new Turn("k", undefined, {messageId: "1"});
+  await assert.rejects(turn.step("é", () => Promise.reject(new Error("down"))), /down/);
+  assert.equal(await turn.step("é", (key) => key), "0b54d42a0d9a00bd9a66c8c63466fbc0b8d4a70dabae2445278108ad417210c0");
+});
+
+test("a mistyped time, close code or reason throws and changes nothing", () => {
+  const turn = new Turn("k");
+  for (const field of ["ttl", "alarm", "socketTtl"]) {
+    turn[field] = "1h";
+    for (const typo of ["soon", 30]) assert.throws(() => turn[field] = typo, new RegExp(`${field} must be a duration`));
+    assert.equal(turn[field], "1h");
+  }
+  for (const code of [999, 1004, 1006, 1015, 2999, 5000, "1000"]) assert.throws(() => turn.disconnect("1", code), /close code/);
+  assert.throws(() => turn.disconnectAll(1000, "é".repeat(62)), /limit is 123/);
+  assert.deepEqual(turn.effects, []);
 });

@@ -14,7 +14,7 @@ export function testItems(newKey) {
     }
     await inTurn(({items}) => stored.forEach(([name, value]) => items.put(name, value)));
     await inTurn(check);
-    await inTurn(({items}) => items.deleteRange({prefix: ""}));
+    await inTurn(({items}) => items.deleteAll());
     await inTurn(async (turn) => {
       assert.equal(await turn.items.count(), 0);
       for (const [name, value] of stored) turn.items.put(name, value);
@@ -102,7 +102,9 @@ export function testItems(newKey) {
                                     [{start: "😀", end: "\ufffd"}, /swap them/], [{prefx: "a"}, /unknown option/], ["a", /must be an object/]]) {
         assert.throws(() => items.deleteRange(range), error);
       }
-      await assert.rejects(items.list({limit: 0}), /limit must be/);
+      await assert.rejects(items.list({limit: -1}), /limit must be/);
+      assert.deepEqual(await items.list({limit: 0}), []);
+      assert.throws(() => items.deleteRange({prefix: ""}), /deleteAll/);
       await assert.rejects(items.count({limit: 1}), /unknown option/);
       await assert.rejects(items.getMany("ab"), /array of names/);
       for (let i = 0; i < 10000; i++) items.put(`${i}`, i);

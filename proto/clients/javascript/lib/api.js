@@ -6,11 +6,12 @@ const {setTimeout: sleep} = require("node:timers/promises");
 const {request} = require("./connection.js");
 const {parse, stringify} = require("./json.js");
 
-const BACKOFF_MILLISECONDS = [100, 200, 400, 800, 1600, 3200]; // long enough in total for a key to fail over
+const RETRY_MILLISECONDS = 10000; // long enough for a key to fail over
+const OWN_HEADERS = new Set(["connection", "content-length", "host", "ringside-call-chain", "ringside-token", "transfer-encoding"]);
 // `deadlock` is missing because the caller still holds its key, and `timeout` because the caller's time is used up.
 const TRANSIENT_CODES = new Set([
   "app_down", "app_error", "circuit_open", "draining", "key_moved", "key_queue_full", "no_owner", "not_joined", "not_owner", "overloaded",
-  "peer_unreachable", "state_unconfirmed", "store_unreachable",
+  "peer_unreachable", "state_not_stored", "state_unconfirmed", "store_unreachable",
 ]);
 
 class RingsideError extends Error {
@@ -18,6 +19,7 @@ class RingsideError extends Error {
     super(`${status}${code && " " + code}: ${text}`);
     // Express would respond with a property `status`, and a 4xx would store the failed turn.
     Object.assign(this, {name: new.target.name, apiStatus: status, code, body: jsonOrText(text)});
+    this.detail = String(this.body?.detail ?? text);
   }
 }
 
@@ -39,23 +41,34 @@ const neverConnected = (error) => error.syscall === "connect" || error.code === 
 // With `retries`, a transient failure is retried if the call wasn't executed, or if it `isIdempotent`.
 async function call(method, path, chain, {json, body, headers, accepted, retries = false, isIdempotent = method === "GET"} = {}) {
   if (json !== undefined) body = Buffer.from(stringify(json));
-  for (let attempt = 0; ; attempt++) {
-    const mayRetry = retries && attempt < BACKOFF_MILLISECONDS.length;
-    let response;
+  const deadline = performance.now() + RETRY_MILLISECONDS;
+  for (let backoff = 50; ; backoff = Math.min(2 * backoff, 1000)) {
+    let response, failure, mayRetry;
     try {
       response = await request(process.env.RINGSIDE_ADDR ?? "", method, path, fieldsOf(chain, headers, body), body);
     } catch (error) {
-      if (!mayRetry || !(neverConnected(error) || isIdempotent && ["ECONNRESET", "EPIPE"].includes(error.code))) throw error;
+      failure = error;
+      mayRetry = neverConnected(error) || isIdempotent && ["ECONNRESET", "EPIPE"].includes(error.code);
     }
     if (response) {
       const text = response.body.toString(), code = response.headers.get("ringside-error") ?? "";
       if (response.status < 300 || code === accepted) return {text: response.status < 300 ? text : "", headers: response.headers};
-      if (!mayRetry || !TRANSIENT_CODES.has(code) || !(isIdempotent || response.headers.get("ringside-executed") === "no")) {
-        throw new (code === "turn_aborted" ? TurnAborted : RingsideError)(response.status, code, text);
-      }
+      failure = new (code === "turn_aborted" ? TurnAborted : RingsideError)(response.status, code, text);
+      mayRetry = TRANSIENT_CODES.has(code) && (isIdempotent || response.headers.get("ringside-executed") === "no");
     }
-    await sleep(BACKOFF_MILLISECONDS[attempt] * (1 + Math.random() / 4));
+    const pause = Math.max(backoff * (1 + Math.random() / 4), 1000 * response?.headers.get("retry-after") || 0);
+    if (!retries || !mayRetry || performance.now() + pause > deadline) throw failure;
+    await sleep(pause);
   }
+}
+
+// Returns a handler's own headers as an object with lowercase names. They must not change where a request ends or who makes it.
+function checkHeaders(headers) {
+  return Object.fromEntries((headers?.[Symbol.iterator] ? [...headers] : Object.entries(headers ?? {})).map(([name, text]) => {
+    validateHeaderName(name);
+    if (OWN_HEADERS.has(name.toLowerCase())) throw new TypeError(`the library sets the header ${name}; leave it out`);
+    return [name.toLowerCase(), text];
+  }));
 }
 
 // Returns the header lines of a request. Headers that are undefined or empty are left out.
@@ -68,8 +81,6 @@ function fieldsOf(chain, headers, body) {
   for (const name in headers) {
     const text = String(headers[name] ?? "");
     if (!text) continue;
-    validateHeaderName(name);
-    if (/^(host|connection|content-length|transfer-encoding)$/i.test(name)) throw new TypeError(`the library sets the header ${name}; leave it out`);
     if (/[^\t -~\x80-\uffff]/.test(text)) throw new TypeError(`${name} cannot contain a control character, as in ${JSON.stringify(text)}`);
     hasType ||= name.toLowerCase() === "content-type";
     fields += `${name}: ${text}\r\n`;
@@ -77,4 +88,4 @@ function fieldsOf(chain, headers, body) {
   return body && !hasType ? fields + "Content-Type: application/json\r\n" : fields;
 }
 
-module.exports = {RingsideError, TurnAborted, call, neverConnected, pathOf};
+module.exports = {RingsideError, TurnAborted, call, checkHeaders, neverConnected, pathOf};

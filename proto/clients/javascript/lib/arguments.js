@@ -26,8 +26,8 @@ function checkPath(path) {
   if (!/^\/[!"$-~]*$/.test(path)) throw new TypeError(`the path ${path} must begin with / and be percent-encoded`);
 }
 
-function checkCount(count, what) {
-  if (!Number.isSafeInteger(count) || count < 1) throw new RangeError(`${what} must be a whole number, 1 or more, not ${count}`);
+function checkCount(count, what, least = 1) {
+  if (!Number.isSafeInteger(count) || count < least) throw new RangeError(`${what} must be a whole number, ${least} or more, not ${count}`);
 }
 
 // Returns a Buffer that shares the memory of an ArrayBuffer or a view, and undefined for anything else.

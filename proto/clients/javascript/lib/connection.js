@@ -4,12 +4,14 @@
 const net = require("node:net");
 
 const IDLE_MILLISECONDS = 2000; // shorter than ringside's limit, so that it never closes a connection as we start to use it
+const IDLE_CONNECTIONS = 256;
+const HEAD_BYTES = 2 ** 20; // far more than any response's headers, so that only a server other than ringside reaches it
 const NO_BYTES = Buffer.alloc(0);
 const idle = []; // the most recently used connection comes last
 
 // `fields` is the text of the header lines, which the caller has validated. Resolves to {status, headers, body}.
 function request(address, method, target, fields, body) {
-  const now = Date.now();
+  const now = performance.now();
   while (idle.length && now - idle[0].idleSince > IDLE_MILLISECONDS) idle.shift().close();
   const connection = idle.at(-1)?.address === address ? idle.pop() : new Connection(address);
   return connection.request(method, target, fields, body);
@@ -63,8 +65,8 @@ class Connection {
     resolve(response.result());
     if (!response.keepsAlive || this.#socket.writableLength) return this.close(); // a refusal can arrive before the whole body has left
     this.#socket.unref(); // an idle connection doesn't keep the process running
-    this.idleSince = Date.now();
-    idle.push(this);
+    this.idleSince = performance.now();
+    if (idle.push(this) > IDLE_CONNECTIONS) idle.shift().close();
   }
 
   #receiveEnd() {
@@ -111,6 +113,7 @@ class ResponseParser {
       const delimiter = this.#expects === "head" ? "\r\n\r\n" : "\r\n", end = bytes.indexOf(delimiter, at, "latin1");
       if (end < 0) {
         this.#rest = bytes.subarray(at);
+        if (this.#rest.length > HEAD_BYTES) throw new Error(`the response has a head or a line of more than ${HEAD_BYTES} bytes`);
         return false;
       }
       const text = bytes.toString("latin1", at, end);
@@ -121,7 +124,7 @@ class ResponseParser {
   }
 
   #takeHead(text) {
-    const lines = text.split("\r\n"), status = /^HTTP\/1\.[01] (\d{3})/.exec(lines[0]);
+    const lines = text.split("\r\n"), status = /^HTTP\/1\.[01] (?!101)(\d{3})/.exec(lines[0]); // HTTP ends with a 101
     if (!status) throw new Error("the response isn't HTTP/1.1; check that RINGSIDE_ADDR is the address of ringside's API");
     this.#status = Number(status[1]);
     if (this.#status < 200) return; // an interim response, which another head follows
@@ -130,18 +133,19 @@ class ResponseParser {
       const colon = lines[i].indexOf(":");
       headers.set(lines[i].slice(0, colon).toLowerCase(), lines[i].slice(colon + 1).trim());
     }
-    this.keepsAlive = text.startsWith("HTTP/1.1") && headers.get("connection")?.toLowerCase() !== "close";
+    this.keepsAlive = text.startsWith("HTTP/1.1") && !/close/i.test(headers.get("connection") ?? "");
     this.#expects = "nothing";
     if (this.#isForHead || this.#status === 204 || this.#status === 304) return;
     if (headers.has("transfer-encoding")) this.#expects = "size";
-    else this.#remaining = headers.has("content-length") ? checkSize(Number(headers.get("content-length"))) : Infinity;
+    else this.#remaining = headers.has("content-length") ? parseSize(headers.get("content-length"), 10) : Infinity;
   }
 
   #takeLine(line) {
     if (this.#expects === "size") {
-      this.#remaining = checkSize(parseInt(line, 16));
+      this.#remaining = parseSize(line.split(";")[0].trimEnd(), 16);
       this.#expects = this.#remaining ? "chunk end" : "trailer";
     } else if (this.#expects === "chunk end") {
+      if (line) throw new Error("the response has a malformed length");
       this.#expects = "size";
     } else if (!line) {
       this.#expects = "nothing";
@@ -149,9 +153,9 @@ class ResponseParser {
   }
 }
 
-function checkSize(size) {
-  if (!Number.isSafeInteger(size) || size < 0) throw new Error("the response has a malformed length");
-  return size;
+function parseSize(text, base) {
+  if (!(base === 10 ? /^\d{1,15}$/ : /^[\da-f]{1,16}$/i).test(text)) throw new Error("the response has a malformed length");
+  return parseInt(text, base);
 }
 
 module.exports = {request};

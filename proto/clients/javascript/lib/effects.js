@@ -152,6 +152,14 @@ function socketId(socket) {
   return socket;
 }
 
+function closing(code, reason) {
+  if (!Number.isInteger(code) || ![[1000, 1003], [1007, 1014], [3000, 4999]].some(([least, most]) => code >= least && code <= most)) {
+    throw new RangeError(`the close code must be 1000 to 1003, 1007 to 1014, or 3000 to 4999, not ${code}`);
+  }
+  checkText(reason, "the reason", 123);
+  return {code, reason};
+}
+
 // Makes the call of the API that equals an effect. `options` are those of `call`.
 function apply(effect, key, chain, options = {}) {
   const request = (method, path, more) => call(method, path, chain, {...options, ...more, headers: {...options.headers, ...more?.headers}});
@@ -175,4 +183,4 @@ function apply(effect, key, chain, options = {}) {
   return request("DELETE", pathOf("messages", key, effect.cancel) + query, {accepted: effect.if_exists ? "not_found" : undefined});
 }
 
-module.exports = {Effects, STREAM_HEADERS, apply, frame, members, message, send, socketId};
+module.exports = {Effects, STREAM_HEADERS, apply, closing, frame, members, message, send, socketId};

@@ -69,9 +69,13 @@ class Items extends ReadonlyItems {
   }
 
   deleteRange(range) {
-    const bounds = Object.values(checkRange(range, BOUNDS) ?? {}).filter((bound) => bound !== undefined);
-    if (!bounds.length) throw new TypeError('deleteRange needs a prefix, a start or an end; to delete all items, pass {prefix: ""}');
-    this.#add(JSON.stringify({delete_range: range}), Buffer.byteLength(bounds.join("")));
+    const bounds = Object.values(checkRange(range, BOUNDS) ?? {}).join("");
+    if (!bounds) throw new TypeError("deleteRange needs a prefix, a start or an end that isn't empty; use deleteAll to delete all items");
+    this.#add(JSON.stringify({delete_range: range}), Buffer.byteLength(bounds));
+  }
+
+  deleteAll() {
+    this.#add(JSON.stringify({delete_range: {prefix: ""}}), 0);
   }
 
   #checkOwnName(name) {
@@ -207,7 +211,7 @@ function checkRange(range, known) {
   if (end === "") throw new TypeError("end cannot be empty; leave it out to include the last item");
   if (start && end && compare(start, end) > 0) throw new RangeError("start comes after end; swap them, because they keep their meaning even with reverse");
   if (after !== undefined && after !== "") checkItemName(after);
-  if (limit !== undefined) checkCount(limit, "limit");
+  if (limit !== undefined) checkCount(limit, "limit", 0);
   return range;
 }
 

@@ -2,15 +2,17 @@
 "use strict";
 const {createHash, randomUUID} = require("node:crypto");
 const {validateHeaderValue} = require("node:http");
-const {call, pathOf} = require("./api.js");
+const {call, checkHeaders, pathOf} = require("./api.js");
 const {checkCount, checkName, checkOptions, checkPath, quote} = require("./arguments.js");
-const {Effects, STREAM_HEADERS, apply, frame, members, message, socketId} = require("./effects.js");
+const {Effects, STREAM_HEADERS, apply, closing, frame, members, message, socketId} = require("./effects.js");
 const {ApiStore, Items, MemoryStore, ReadonlyItems} = require("./items.js");
 const {ascii, copy, parse, stringify} = require("./json.js");
+const {checkAlarm, checkTtl} = require("./times.js");
 const {cachedValue, fetchValue} = require("./values.js");
 
 const STATE_BYTES = 4096; // what ringside accepts in the header of a response
 const STEP_NAME_BYTES = 256, STEP_RESULT_BYTES = 2 ** 20;
+const FIELD_CHECKS = {ttl: checkTtl, alarm: checkAlarm, socketTtl: checkTtl};
 const BEGIN = Symbol("begin"), FINISH = Symbol("finish"), END = Symbol("end"), VERIFY = Symbol("verify"), IS_MUTABLE = Symbol("is mutable");
 
 class Turn {
@@ -20,7 +22,7 @@ class Turn {
   otherValues = {};
   otherItems = {};
   onCall;
-  liveOutput = [];
+  liveEffects = [];
   steps;
 
   #fields = {value: undefined, ttl: "", alarm: "", followed: undefined, followedFrom: undefined, attachment: undefined, socketTtl: ""};
@@ -49,7 +51,7 @@ class Turn {
         set(value) {
           this.#checkOpen();
           if (name === "value") this.#parseValue();
-          this.#fields[name] = value;
+          this.#fields[name] = FIELD_CHECKS[name] ? FIELD_CHECKS[name](value, name) : value;
         },
       });
     }
@@ -84,6 +86,7 @@ class Turn {
 
   async get(key) {
     checkName(key, "the key");
+    if (key === this.key) return this.value;
     if (this.#chain === undefined) return copy(own(this.otherValues, key) ?? null) ?? undefined;
     return parseState((await call("GET", pathOf("state", key), this.#chain, {accepted: "no_state", retries: true})).text);
   }
@@ -95,13 +98,14 @@ class Turn {
     const method = given.toUpperCase(), isRead = method === "GET" || method === "HEAD";
     if (!/^[A-Z]+$/.test(method)) throw new TypeError(`${quote(given)} is not an HTTP method`);
     if (isRead && body !== undefined) throw new TypeError(`a ${method} request cannot have a body; pass undefined`);
+    if (idempotencyKey === "") throw new TypeError("idempotencyKey cannot be empty; pass true to generate one");
+    const fields = {"ringside-timeout": timeout, "idempotency-key": idempotencyKey === true ? randomUUID() : idempotencyKey || undefined, ...checkHeaders(headers)};
     if (this.#chain === undefined) {
       if (!this.onCall) throw new Error(`the handler calls ${path} of the key ${quote(key)}; set turn.onCall to a function that responds`);
       return copyIfDefined(await this.onCall(key, path, copyIfDefined(body), {...options, method}));
     }
     const {text} = await call(method, pathOf("route", key) + path, this.#chain, {
-      json: body, retries: true, isIdempotent: isRead || !!idempotencyKey,
-      headers: {"Ringside-Timeout": timeout, "Idempotency-Key": idempotencyKey === true ? randomUUID() : idempotencyKey || undefined, ...headers},
+      json: body, headers: fields, retries: true, isIdempotent: isRead || !!fields["idempotency-key"],
     });
     try {
       return text ? parse(text) : undefined;
@@ -119,6 +123,15 @@ class Turn {
       throw new Error(`the step ${quote(name)} was already used in this attempt; give each step its own name, such as "${name}-2"`);
     }
     this.#stepNames.add(name);
+    try {
+      return await this.#runStep(name, run);
+    } catch (error) {
+      this.#stepNames.delete(name); // so that the handler can retry it
+      throw error;
+    }
+  }
+
+  async #runStep(name, run) {
     const path = `${pathOf("steps", this.key, this.messageId)}/${encodeURIComponent(name)}`;
     if (this.#chain !== undefined) {
       const {text} = await call("GET", path, this.#chain, {accepted: "not_found", retries: true});
@@ -157,9 +170,9 @@ class Turn {
     if (offset !== undefined && !isOffset(offset)) {
       throw new TypeError(`the offset ${quote(String(offset))} must be "now", "-1" or an offset that ringside returned`);
     }
-    if (last !== undefined) checkCount(last, "last");
+    if (last !== undefined) checkCount(last, "last", 0);
     this.followed = stream;
-    this.followedFrom = offset !== undefined ? {offset} : last && {last};
+    this.followedFrom = last === 0 ? {offset: "now"} : offset !== undefined ? {offset} : last && {last};
   }
 
   broadcast(data, options) {
@@ -179,11 +192,11 @@ class Turn {
   }
 
   disconnect(socket, code = 1000, reason = "") {
-    this.#add({disconnect: socketId(socket), code, reason});
+    this.#add({disconnect: socketId(socket), ...closing(code, reason)});
   }
 
   disconnectAll(code = 1000, reason = "", options = {}) {
-    this.#add({disconnect: true, code, reason, ...members(options, {except: ""})});
+    this.#add({disconnect: true, ...closing(code, reason), ...members(options, {except: ""})});
   }
 
   async sockets() {
@@ -191,7 +204,7 @@ class Turn {
     if (!this.key) return {}; // the call would list the sockets of all keys
     const found = {};
     for (let path = pathOf("sockets", this.key); path;) {
-      const {sockets, next} = JSON.parse((await call("GET", path, this.#chain)).text);
+      const {sockets, next} = JSON.parse((await call("GET", path, this.#chain, {retries: true})).text);
       for (const {id, state} of sockets) found[id] = parse(state || "null");
       path = next;
     }
@@ -222,14 +235,14 @@ class Turn {
       return {entries, start: String(older.length - entries.length), end: String(older.length)};
     }
     const query = last ? `?last=${last}${before ? `&before=${encodeURIComponent(before)}` : ""}` : "?offset=-1";
-    const {text, headers} = await call("GET", pathOf("stream", key, stream) + query, this.#chain, {accepted: "no_stream"});
+    const {text, headers} = await call("GET", pathOf("stream", key, stream) + query, this.#chain, {accepted: "no_stream", retries: true});
     return {entries: parse(text || "[]"), start: headers.get("stream-start-offset") ?? "-1", end: headers.get("stream-next-offset") ?? "-1"};
   }
 
   async #sendLive(key, effect) {
     key ||= this.key;
     if (!key) throw new Error("the request has no Ringside-Key, so pass the key of the sockets as the option `key`");
-    if (this.#chain === undefined) return void this.liveOutput.push({key, ...copy(effect)});
+    if (this.#chain === undefined) return void this.liveEffects.push({key, ...copy(effect)});
     const chain = this.key && !this.#lacksTurn ? this.#chain : ""; // lets ringside refuse the output of a turn that has ended
     await apply(effect, key, chain, {headers: {"Ringside-Live": chain && "true"}, accepted: effect.socket && "not_found", retries: true});
   }

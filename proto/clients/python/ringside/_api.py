@@ -13,7 +13,7 @@ import random
 import re
 import socket
 import time
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Callable, Coroutine, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, NamedTuple, ParamSpec, TypeVar
 from urllib.parse import quote, urlsplit
@@ -22,15 +22,17 @@ from ._json import loads
 
 RETRY_SECONDS = 10
 _IDLE_SECONDS = 30  # ringside closes an idle connection after 60 s, and a request must not race with that
-_IDLE_CONNECTIONS = 64
+_IDLE_CONNECTIONS = 256
+_LINE_BYTES = 2 ** 20  # far more than any header, so that only a server other than ringside reaches it
 # The errors that may go away within seconds. `deadlock` isn't one of them, because the caller still holds the key that the other side wants.
 _TRANSIENT = {"app_down", "app_error", "circuit_open", "draining", "key_moved", "key_queue_full", "no_owner", "not_joined", "not_owner",
               "overloaded", "peer_unreachable", "state_not_stored", "state_unconfirmed", "store_unreachable"}
+_OWN_HEADERS = {"connection", "content-length", "host", "ringside-call-chain", "ringside-token", "transfer-encoding"}
+_STATUS_LINE = re.compile(r"HTTP/1\.[01] (?!101)([0-9]{3})")  # after a 101, the connection no longer speaks HTTP
 _CONTROL_CHARACTER = re.compile(r"[\0-\x08\n-\x1f\x7f]")
 
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
-_threads = ThreadPoolExecutor(256, "ringside")  # calls wait while a key moves, and would fill asyncio's small pool
 
 
 class Error(Exception):
@@ -78,11 +80,25 @@ def check_path(target: str) -> None:
         raise ValueError(f"the path {target!r} must begin with / and be percent-encoded")
 
 
+def check_header_names(names: Iterable[str]) -> None:
+    """For a handler's own headers, which must not change where a request ends or who makes it."""
+    for name in names:
+        if not re.fullmatch(r"[\w!#$%&'*+.^`|~-]+", name, re.ASCII):
+            raise ValueError(f"{name!r} is not a valid header name")
+        if name.lower() in _OWN_HEADERS:
+            raise ValueError(f"the library sets the header {name}; leave it out")
+
+
+@functools.cache
+def _threads() -> ThreadPoolExecutor:
+    return ThreadPoolExecutor(256, "ringside")  # calls wait while a key moves, and would fill asyncio's small pool
+
+
 def in_thread(function: Callable[_P, _T]) -> Callable[_P, Coroutine[Any, Any, _T]]:
     """Returns an async version of a function that blocks."""
     @functools.wraps(function)
     async def run(*arguments: _P.args, **options: _P.kwargs) -> _T:
-        return await asyncio.wrap_future(_threads.submit(function, *arguments, **options))
+        return await asyncio.wrap_future(_threads().submit(function, *arguments, **options))
 
     return run
 
@@ -193,16 +209,16 @@ class _Connection:
         status = 100
         while status < 200:
             status_line = self._read_line()
-            if not status_line.startswith("HTTP/1."):
+            if not (match := _STATUS_LINE.match(status_line)):
                 raise ConnectionError(f"{self.address} did not respond in HTTP; set RINGSIDE_ADDR to the address of ringside's API")
-            status, headers = int(status_line[9:12]), self._read_headers()
+            status, headers = int(match[1]), self._read_headers()
         stays_open = status_line.startswith("HTTP/1.1") and "close" not in headers.get("connection", "").lower()
         if not has_body or status in (204, 304):
             body = b""
         elif "transfer-encoding" in headers:
             body = self._read_chunks()
         elif "content-length" in headers:
-            body = self._read(int(headers["content-length"]))
+            body = self._read(_parse_size(headers["content-length"], 10))
         else:
             body, stays_open = self.reader.read(), False
         return Response(status, headers, body), stays_open
@@ -216,14 +232,17 @@ class _Connection:
 
     def _read_chunks(self) -> bytes:
         chunks = []
-        while size := int(self._read_line().partition(";")[0], 16):
+        while size := _parse_size(self._read_line().partition(";")[0].rstrip(), 16):
             chunks.append(self._read(size))
-            self._read_line()
+            if self._read_line():
+                raise ConnectionError("the response has a malformed length")
         self._read_headers()  # the trailers
         return b"".join(chunks)
 
     def _read_line(self) -> str:
-        if not (line := self.reader.readline()).endswith(b"\n"):
+        if not (line := self.reader.readline(_LINE_BYTES)).endswith(b"\n"):
+            if len(line) == _LINE_BYTES:
+                raise ConnectionError(f"the response has a line of more than {_LINE_BYTES} bytes")
             raise ConnectionResetError("ringside closed the connection before its response was complete")
         return line.rstrip(b"\r\n").decode("latin-1")
 
@@ -231,6 +250,12 @@ class _Connection:
         if len(data := self.reader.read(size)) < size:
             raise ConnectionResetError("ringside closed the connection before its response was complete")
         return data
+
+
+def _parse_size(text: str, base: int) -> int:
+    if not re.fullmatch("[0-9]{1,15}" if base == 10 else "[0-9a-fA-F]{1,16}", text):  # `int` would accept a sign
+        raise ConnectionError("the response has a malformed length")
+    return int(text, base)
 
 
 _idle: collections.deque[_Connection] = collections.deque()  # needs no lock, because `pop` and `append` are atomic
@@ -268,5 +293,7 @@ def _close_idle() -> None:
             _idle.pop().close()
 
 
-if hasattr(os, "register_at_fork"):  # otherwise the workers of a preforking server would read each other's responses
+if hasattr(os, "register_at_fork"):
+    # A child must not read its parent's responses, or wait for threads that only exist in the parent.
+    os.register_at_fork(after_in_child=_threads.cache_clear)
     os.register_at_fork(after_in_child=_close_idle)

@@ -80,6 +80,14 @@ def socket_id(socket: str) -> str:
     return socket
 
 
+def closing(code: int, reason: str) -> dict[str, Any]:
+    if not isinstance(code, int) or not (1000 <= code <= 1003 or 1007 <= code <= 1014 or 3000 <= code <= 4999):
+        raise ValueError(f"the close code must be 1000 to 1003, 1007 to 1014, or 3000 to 4999, not {code!r}")
+    if (size := len(reason.encode())) > 123:
+        raise ValueError(f"the reason has {size} bytes, but the limit is 123")
+    return {"code": code, "reason": reason}
+
+
 def is_plainly_valid(effect: Effect) -> bool:
     """Whether ringside is sure to accept those of the effect's options that often come from a user or a model.
 
@@ -94,8 +102,6 @@ def is_plainly_valid(effect: Effect) -> bool:
         retention = str(effect.get("retention", "1d"))
         return ("expires_at" not in effect and _is_duration(effect.get("ttl", "1d"), 1)
                 and (_is_duration(retention, 1) or bool(re.fullmatch(r"[1-9][0-9]{0,2}[KM]iB", retention))))
-    if "disconnect" in effect:
-        return (effect["code"] == 1000 or effect["code"] in range(3000, 5000)) and len(effect["reason"].encode()) <= 123
     return True
 
 
@@ -104,8 +110,8 @@ def _is_duration(option: object, least_milliseconds: int) -> bool:
     return match is not None and least_milliseconds <= int(match[1]) * _MILLISECONDS[match[2]] <= _CENTURY
 
 
-def apply(effect: Effect, key: str, chain: str | None, *, is_live: bool = False) -> None:
-    """Makes the API call that is equivalent to an effect of `key`."""
+def apply(effect: Effect, key: str, chain: str | None, *, is_live: bool = False, retry: bool = False) -> None:
+    """Makes the API call that is equivalent to an effect of `key`. `retry` applies to output for sockets."""
     headers = {header: str(effect[name]) for name, header in _HEADERS.items() if name in effect}
     if is_live:
         headers["Ringside-Live"] = "true"
@@ -121,9 +127,9 @@ def apply(effect: Effect, key: str, chain: str | None, *, is_live: bool = False)
     elif "close" in effect:
         api.call("POST", api.path("stream", key, effect["close"]), chain, headers={"Stream-Closed": "true", "Content-Type": "application/json"})
     elif "broadcast" in effect:
-        api.call("POST", api.path("sockets", key) + api.query(**{"except": effect.get("except")}), chain, body, headers)
+        api.call("POST", api.path("sockets", key) + api.query(**{"except": effect.get("except")}), chain, body, headers, retry=retry)
     elif "socket" in effect:
-        api.call("POST", api.path("sockets", key, effect["socket"]), chain, body, headers, accepted="not_found")
+        api.call("POST", api.path("sockets", key, effect["socket"]), chain, body, headers, accepted="not_found", retry=retry)
     elif "disconnect" in effect:
         query = api.query(code=effect["code"], reason=effect["reason"] or None, **{"except": effect.get("except")})
         api.call("DELETE", api.path("sockets", key, "" if effect["disconnect"] is True else effect["disconnect"]) + query, chain)

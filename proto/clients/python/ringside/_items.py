@@ -210,9 +210,9 @@ class Items(ItemReader):
     A change that breaks one of ringside's limits raises ValueError, and the turn can go on without it.
     """
 
-    def __init__(self, key: str, source: Stored | InMemory, check_open: Callable[[], None]):
+    def __init__(self, key: str, source: Stored | InMemory, check_change: Callable[[], None]):
         super().__init__(key, source)
-        self._check_open = check_open
+        self._check_change = check_change
         self._changes = self._bytes = 0
 
     def put(self, name: str, value: Any) -> None:
@@ -224,14 +224,18 @@ class Items(ItemReader):
         self._change({"delete": name}, _check_item_name(self._key, name))
 
     def delete_range(self, *, prefix: str | None = None, start: str | None = None, end: str | None = None) -> None:
-        """Deletes all items in a range, which counts as one change. `prefix=""` deletes all of the key's items."""
-        bounds = {field: bound for field, bound in _Range(prefix, start, end).check()._asdict().items() if bound is not None}
+        """Deletes all items in a range, which counts as one change. A range without bounds raises, in case a prefix is empty by accident."""
+        bounds = {field: bound for field, bound in _Range(prefix, start, end).check()._asdict().items() if bound}
         if not bounds:
-            raise ValueError('delete_range needs `prefix`, `start` or `end`; to delete all items, pass prefix=""')
+            raise ValueError("delete_range needs a `prefix`, `start` or `end` that isn't empty; use delete_all to delete all items")
         self._change({"delete_range": bounds}, sum(len(bound.encode()) for bound in bounds.values()))
 
+    def delete_all(self) -> None:
+        """Deletes all of the key's items."""
+        self._change({"delete_range": {"prefix": ""}}, 0)
+
     def _change(self, effect: Effect, size: int) -> None:
-        self._check_open()
+        self._check_change()
         if self._changes == _TURN_CHANGES or self._bytes + size > _TURN_BYTES:
             raise ValueError(f"a turn can make at most {_TURN_CHANGES} item changes of {_TURN_BYTES} bytes in total; leave the rest to a job")
         self._changes += 1

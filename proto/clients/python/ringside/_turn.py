@@ -1,19 +1,21 @@
 """The turn object, through which a handler reads and changes its key."""
+import contextlib
 import contextvars
 import functools
 import inspect
 import logging
 import re
 import uuid
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple, Self, Unpack
 from urllib.parse import quote, unquote
 
 from . import _api as api
-from ._effects import Effect, SendOptions, StreamOptions, apply, entries_of, frame, is_plainly_valid, known_options, message, socket_id
+from ._effects import Effect, SendOptions, StreamOptions, apply, closing, entries_of, frame, is_plainly_valid, known_options, message, socket_id
 from ._items import InMemory, ItemReader, Items, Stored
 from ._json import loads, to_ascii, to_utf8
 from ._steps import Step
+from ._times import checked_alarm, checked_ttl
 from ._values import Cache, LargeValue
 
 _STATE_BYTES, _EFFECTS_BYTES = 4096, 32768  # what ringside accepts in the headers of a response
@@ -32,16 +34,16 @@ class Turn:
     # A misspelt field raises AttributeError, because it would store nothing.
     __slots__ = ("key", "sender", "message_id", "attempt", "ttl", "alarm", "effects", "followed", "followed_from",
                  "socket", "event", "attachment", "socket_ttl", "close_code",
-                 "streams", "presence", "steps", "live", "other_values", "other_items", "on_call",
+                 "streams", "presence", "steps", "live_effects", "other_values", "other_items", "on_call",
                  "_value", "_large", "_items", "_step_names", "_chain", "_is_event", "_stored", "_attached", "_sent",
-                 "_has_joined", "_failure", "_has_left", "_token")
+                 "_has_joined", "_failure", "_has_left", "_lacks_turn", "_token")
 
     def __init__(self, key: str, value: Any = None, *, items: Mapping[str, Any] | None = None,
                  sender: str = "", message_id: str = "", attempt: int = 0, steps: Mapping[str, Any] | None = None,
                  socket: str = "", event: str = "", attachment: Any = None, close_code: int = 0):
-        self._has_left = self._is_event = False
+        self._has_left = self._is_event = self._lacks_turn = False
         self.key, self.sender, self.message_id, self.attempt = key, sender, message_id, attempt
-        self.ttl = ""  # the lifetime of the value: "30m"
+        self.ttl = ""  # the lifetime of the value: "30m". Assigning a mistyped `ttl`, `alarm` or `socket_ttl` raises ValueError
         self.alarm = ""  # "30s", a time of RFC 3339, or "off"
         self.effects: list[Effect] = []  # as in Ringside-Effects, but without the changes to items
         self.followed: str | None = None  # the argument of `follow`
@@ -56,14 +58,14 @@ class Turn:
         self.streams: dict[str, list[Any]] = {}  # by "KEY/NAME": what `read`, `read_page` and `append_live` use
         self.presence: dict[str, Any] = {}  # what `sockets` returns
         self.steps = dict(steps or {})  # the recorded results, by name
-        self.live: list[tuple[str, Effect]] = []  # the key and the effect of each `broadcast_live` and `emit_live`
+        self.live_effects: list[Effect] = []  # what `broadcast_live` and `emit_live` have sent, each with its "key"
         self.other_values: dict[str, Any] = {}  # by key: what `get` returns
         self.other_items: dict[str, dict[str, Any]] = {}  # by key and name: what `items_of` reads
         self.on_call: Callable[[str, str, Any], Any] | None = None  # responds to `call`, given its key, path and body
 
         self._value = value  # _UNREAD until the handler uses a large value
         self._large: LargeValue | None = None
-        self._items = Items(key, InMemory(key, items), self._check_open) if items else None
+        self._items = Items(key, InMemory(key, items), self._check_effect) if items else None
         self._step_names: set[str] = set()
         self._chain: str | None = None  # None in tests
         self._stored = self._attached = "null"  # the JSON of the value and the attachment at the start
@@ -74,6 +76,10 @@ class Turn:
     def __setattr__(self, name: str, value: Any) -> None:
         if not name.startswith("_"):
             self._check_open()
+        if name in ("ttl", "socket_ttl"):
+            value = checked_ttl(name, value)
+        elif name == "alarm":
+            value = checked_alarm(value)
         super().__setattr__(name, value)
 
     def __enter__(self) -> Self:
@@ -99,7 +105,7 @@ class Turn:
         """The key's items."""
         if self._items is None:
             source = InMemory(self.key, {}) if self._chain is None else Stored(self.key, self._chain, self._check_open)
-            self._items = Items(self.key, source, self._check_open)
+            self._items = Items(self.key, source, self._check_effect)
         return self._items
 
     def items_of(self, key: str) -> ItemReader:
@@ -154,12 +160,15 @@ class Turn:
         self._add({"socket": socket_id(socket), **frame(data, event)})
 
     def disconnect(self, socket: str, code: int = 1000, reason: str = "") -> None:
-        """Closes a socket of this key if the turn is stored. An app's own codes are 4000 to 4999. `reason` has up to 123 bytes."""
-        self._add({"disconnect": socket_id(socket), "code": code, "reason": reason})
+        """Closes a socket of this key if the turn is stored. Raises ValueError for a bad code or reason.
+
+        An app's own codes are 4000 to 4999. `reason` has up to 123 bytes.
+        """
+        self._add({"disconnect": socket_id(socket), **closing(code, reason)})
 
     def disconnect_all(self, code: int = 1000, reason: str = "", *, except_: str = "") -> None:
         """Like `disconnect`, but closes all sockets of this key, or all but one."""
-        self._add({"disconnect": True, "code": code, "reason": reason, **({"except": except_} if except_ else {})})
+        self._add({"disconnect": True, **closing(code, reason), **({"except": except_} if except_ else {})})
 
     def sockets(self) -> dict[str, Any]:
         """The stored attachments of this key's sockets, by id. A socket is not listed in its own "open" and "close"."""
@@ -170,7 +179,7 @@ class Turn:
         found: dict[str, Any] = {}
         path = api.path("sockets", self.key)
         while path:
-            page = loads(api.call("GET", path, self._chain).body)
+            page = loads(api.call("GET", path, self._chain, retry=True).body)
             found |= {each["id"]: loads(each["state"] or "null") for each in page["sockets"]}
             path = page.get("next")
         return found
@@ -184,7 +193,7 @@ class Turn:
             apply(effect, key or self.key, self._chain, is_live=True)
 
     def broadcast_live(self, data: Any, *, key: str = "", except_: str = "", event: str = "") -> None:
-        """Like `broadcast`, but sends at once, to the sockets of any key, whether or not the turn is stored."""
+        """Like `broadcast`, but sends at once, to the sockets of any key, whether or not the turn is stored. Raises TurnAborted once it has ended."""
         self._send_live(key, _broadcast(data, except_, event))
 
     def emit_live(self, socket: str, data: Any, *, key: str = "", event: str = "") -> None:
@@ -196,7 +205,7 @@ class Turn:
         if self._chain is None:
             return self.streams.get(f"{key or self.key}/{stream}", [])[-last:]
         query = f"?last={last}" if last else "?offset=-1"
-        return list(loads(api.call("GET", api.path("stream", key or self.key, stream) + query, self._chain, accepted="no_stream").body or "[]"))
+        return list(loads(api.call("GET", api.path("stream", key or self.key, stream) + query, self._chain, accepted="no_stream", retry=True).body or "[]"))
 
     def read_page(self, stream: str, *, last: int, before: str = "", key: str = "") -> Page:
         """Pages backwards through a JSON stream of any key: returns its `last` entries, or the last ones `before` an earlier page's start."""
@@ -205,12 +214,12 @@ class Turn:
             entries = self.streams.get(f"{key or self.key}/{stream}", [])[:int(before) if before else None]
             return Page(entries[-last:], str(max(len(entries) - last, 0)))
         target = api.path("stream", key or self.key, stream) + api.query(last=last, before=before or None)
-        response = api.call("GET", target, self._chain, accepted="no_stream")
+        response = api.call("GET", target, self._chain, accepted="no_stream", retry=True)
         entries = loads(response.body or "[]")
         return Page(entries, response.headers["stream-start-offset"] if entries else before)
 
     def get(self, key: str) -> Any:
-        """Returns the committed value of another key, or None if it has none. That key's handler isn't involved."""
+        """Returns the committed value of another key, or None if it has none, without running its handler. The turn's own key gives `value`."""
         if _checked_key(key) == self.key:
             return self.value
         if self._chain is None:
@@ -228,8 +237,13 @@ class Turn:
         GET or HEAD, or if it has an `idempotency_key`. Pass True to have one generated.
         """
         api.check_path(path)
-        if not re.fullmatch("[A-Z]+", method):
-            raise ValueError(f"the method must be a word in capitals, such as GET, not {method!r}")
+        if not re.fullmatch("[A-Z]+", method := method.upper()):
+            raise ValueError(f"{method!r} is not an HTTP method")
+        if method in ("GET", "HEAD") and body is not None:
+            raise ValueError(f"a {method} request cannot have a body; pass None")
+        if idempotency_key == "":
+            raise ValueError("`idempotency_key` cannot be empty; pass True to generate one")
+        api.check_header_names(headers or {})
         target, content = api.path("route", _checked_key(key)) + path, b"" if body is None else to_utf8(body)
         if self._chain is None:
             if self.on_call is None:
@@ -247,23 +261,24 @@ class Turn:
         """Runs `function(idempotency_key)` and records its result, unless an earlier attempt of this job has. Returns the result.
 
         The result must be JSON of up to 1 MiB. A step that is interrupted before it's recorded runs again, with the same idempotency key.
+        A name can be used once per attempt, unless its step has failed.
         """
-        step = self._begin_step(name)
-        if recorded := step.recorded():
-            return loads(recorded)
-        result = function(step.idempotency_key)
-        if inspect.iscoroutine(result):
-            result.close()
-            raise TypeError(f"the step {name!r} is an async function; use `await turn.step_async(...)`")
-        return loads(step.record(result))
+        with self._claim_step(name) as step:
+            if recorded := step.recorded():
+                return loads(recorded)
+            result = function(step.idempotency_key)
+            if inspect.iscoroutine(result):
+                result.close()
+                raise TypeError(f"the step {name!r} is an async function; use `await turn.step_async(...)`")
+            return loads(step.record(result))
 
     async def step_async(self, name: str, function: Callable[[str], Any]) -> Any:
         """`step` for `async def`. It awaits what `function` returns, if that's awaitable."""
-        step = self._begin_step(name)
-        if recorded := await api.in_thread(step.recorded)():
-            return loads(recorded)
-        result = function(step.idempotency_key)
-        return loads(await api.in_thread(step.record)(await result if inspect.isawaitable(result) else result))
+        with self._claim_step(name) as step:
+            if recorded := await api.in_thread(step.recorded)():
+                return loads(recorded)
+            result = function(step.idempotency_key)
+            return loads(await api.in_thread(step.record)(await result if inspect.isawaitable(result) else result))
 
     append_live_async = api.in_thread(append_live)
     broadcast_live_async = api.in_thread(broadcast_live)
@@ -274,19 +289,25 @@ class Turn:
     read_page_async = api.in_thread(read_page)
     sockets_async = api.in_thread(sockets)
 
-    def _begin_step(self, name: str) -> Step:
+    @contextlib.contextmanager
+    def _claim_step(self, name: str) -> Iterator[Step]:
         step = Step(self.key, self.message_id, name, self._chain, self.steps)
         if name in self._step_names:
             raise ValueError(f"the step {name!r} has already run in this attempt; give each step its own name, for example with a counter")
         self._step_names.add(name)
-        return step
+        try:
+            yield step
+        except BaseException:  # including a cancellation, as by asyncio.timeout
+            self._step_names.remove(name)  # so that the handler can retry it
+            raise
 
     def _send_live(self, key: str, effect: Effect) -> None:
         key = _checked_key(key or self.key)
         if self._chain is None:
-            self.live.append((key, loads(to_ascii(effect))))
+            self.live_effects.append({"key": key, **loads(to_ascii(effect))})
         else:
-            apply(effect, key, None)  # with the call chain, it would wait for the commit
+            chain = self._chain if self.key and not self._lacks_turn else ""  # lets ringside refuse the output of a turn that has ended
+            apply(effect, key, chain, is_live=bool(chain), retry=True)
 
     def _load(self) -> None:
         if self._large and self._value is _UNREAD:
@@ -305,6 +326,12 @@ class Turn:
     def _check_open(self) -> None:
         if self._has_left:
             raise RuntimeError("the response headers have been sent, so the turn can no longer be changed")
+
+    def _check_effect(self) -> None:
+        """Without a turn, an effect that went through the API would be committed at once, even if the handler then failed."""
+        self._check_open()
+        if self._lacks_turn:
+            raise RuntimeError("this request runs without a turn, so it cannot have effects or change items; use turn.call or ringside.send")
 
     def _has_late_change(self) -> bool:
         """An assignment raises, but only a comparison finds a change in place."""
@@ -327,7 +354,7 @@ class Turn:
                     or self._has_joined or (self._items and self._items._changes))
 
     def _add(self, effect: Effect) -> None:
-        self._check_open()
+        self._check_effect()
         effect = loads(to_ascii(effect))  # a copy, because the handler may change the data later
         if self._chain and self.key and not is_plainly_valid(effect):
             self._join(effect)
@@ -345,8 +372,9 @@ class Turn:
             raise
         try:
             apply(effect, self.key, self._chain)
-        except OSError as error:  # we can't tell whether the call has joined
-            self._failure = error
+        except (OSError, api.Error) as error:
+            if isinstance(error, OSError) or error.status >= 500:  # we can't tell whether the call has joined
+                self._failure = error
             raise
 
     def _finish(self, status: int) -> tuple[list[tuple[str, str]], list[Callable[[], object]]]:
@@ -410,6 +438,7 @@ def begin(fields: Mapping[str, str], cache: Cache) -> Turn:
     key, sender = (unquote(fields.get(name, ""), errors="strict") for name in ("ringside-key", "ringside-sender"))
     turn = Turn(key, sender=sender, message_id=fields.get("ringside-message-id", ""), attempt=int(fields.get("ringside-attempt", 0)))
     turn._chain = fields.get("ringside-call-chain", "")
+    turn._lacks_turn = fields.get("ringside-turn") == "none"
     turn._is_event = any(name in fields for name in ("ringside-message-id", "ringside-alarm", "ringside-socket-event"))
     if "ringside-state-length" in fields:
         turn._value, turn._large = _UNREAD, LargeValue(key, fields.get("ringside-state-version", ""), turn._chain, cache)

@@ -99,7 +99,7 @@ func TestACallIsRetriedOnlyIfThatIsSafeAndMayHelp(t *testing.T) {
 				refuse(w, each.problem)
 			}
 		}, func(turn *Turn) {
-			if err := turn.Call("b", "/", 1, nil, each.options); (err == nil) != each.isRetried || (len(keys) == 2) != each.isRetried {
+			if err := turn.Call("b", "/", nil, nil, each.options); (err == nil) != each.isRetried || (len(keys) == 2) != each.isRetried {
 				t.Error(each, err, len(keys))
 			} else if first := <-keys; each.isRetried && first != <-keys || (first != "") != (each.options["idempotency_key"] != nil) {
 				t.Error(each, "has the idempotency key", first)
@@ -130,7 +130,7 @@ func TestARotatedTokenIsPickedUp(t *testing.T) {
 }
 
 func TestAUnitTestRespondsToCalls(t *testing.T) {
-	turn := &Turn{Values: map[string]any{"stock": map[string]int{"Left": 3}}}
+	turn := &Turn{OtherValues: map[string]any{"stock": map[string]int{"Left": 3}}}
 	var stock struct{ Left int }
 	equal(t, result(turn.Get("missing", &stock)), false)
 	equal(t, result(turn.Get("stock", &stock)), true)
@@ -147,6 +147,24 @@ func TestAUnitTestRespondsToCalls(t *testing.T) {
 	must(turn.Call("stock", "/take", 1, &got))
 	equal(t, got, "stock/take1")
 	equal(t, errors.Is(turn.Call("stock", "/take", nil, nil), soldOut), true)
+	fails(t, turn.Call("stock", "/take", 1, nil, Options{"method": "get"}), "cannot have a body")
+	fails(t, turn.Call("stock", "/take", 1, nil, Options{"headers": http.Header{"content-length": {"0"}}}), "the library sets")
+	equal(t, result((&ringside.Turn[string]{Key: "k", Value: &got}).Get("k", new(string))), true)
 	fails(t, turn.Call("stock", "/take", 1, &stock), "cannot be decoded")
 	fails(t, turn.Call("stock", "/take", 1, nil, Options{"timeuot": "1s"}), "unknown option")
+}
+
+func TestReadsAndLiveOutputAreRetried(t *testing.T) {
+	for _, use := range []func(*Turn) error{
+		func(turn *Turn) error { _, err := turn.Items().Get("a", new([]byte)); return err },
+		func(turn *Turn) error { return turn.BroadcastLive("room", 1) },
+	} {
+		attempts := make(chan bool, 10)
+		playAPI(t, func(w http.ResponseWriter, _ *http.Request) {
+			if attempts <- true; len(attempts) == 1 {
+				refuse(w, "503 key_moved no")
+			}
+		}, func(turn *Turn) { equal(t, use(turn), nil) })
+		equal(t, len(attempts), 2)
+	}
 }

@@ -89,7 +89,7 @@ func TestAStreamIsPagedBackwards(t *testing.T) {
 			pages := func() (pages [][]int) {
 				for before := ""; len(pages) < 10; {
 					var page []int
-					if before = result(turn.ReadBefore(turn.Key, "s", before, 2, &page)); len(page) == 0 {
+					if before = result(turn.ReadPage(turn.Key, "s", before, 2, &page)); len(page) == 0 {
 						break
 					}
 					pages = append(pages, page)
@@ -99,7 +99,7 @@ func TestAStreamIsPagedBackwards(t *testing.T) {
 			equal(t, pages(), nil)
 			must(turn.AppendLive(turn.Key, "s", []int{1, 2, 3, 4, 5}))
 			equal(t, pages(), [][]int{{4, 5}, {2, 3}, {1}})
-			_, err := turn.ReadBefore(turn.Key, "s", "yesterday", 2, new([]int))
+			_, err := turn.ReadPage(turn.Key, "s", "yesterday", 2, new([]int))
 			equal(t, errors.Is(err, ringside.Error("bad_offset")), true)
 		})
 	})
@@ -137,7 +137,7 @@ func TestFollowChoosesWhereASocketStarts(t *testing.T) {
 	var third string
 	commit(t, keyOf(t), func(turn *Turn) {
 		must(turn.AppendLive(turn.Key, "é", []int{1, 2, 3, 4}))
-		third = result(turn.ReadBefore(turn.Key, "é", "", 2, new([]int)))
+		third = result(turn.ReadPage(turn.Key, "é", "", 2, new([]int)))
 	})
 	for first, options := range map[string]Options{"4": {"last": 1}, "3": {"offset": third}} {
 		_, next := connect(t, func(turn *Turn) { turn.Follow("é", options) })
@@ -170,4 +170,42 @@ func TestLiveOutputArrivesWhileTheTurnRuns(t *testing.T) {
 	must(fake.EmitLive("room", "1", "b"))
 	equal(t, fake.LiveEffects, []ringside.Effect{{"key": "room", "broadcast": true, "text": "a"}, {"key": "room", "socket": "1", "text": "b"}})
 	equal(t, fake.Effects, nil)
+}
+
+func TestLiveOutputStopsWhenItsTurnHasEnded(t *testing.T) {
+	var ended *Turn
+	commit(t, keyOf(t), func(turn *Turn) { ended = turn })
+	equal(t, errors.Is(ended.BroadcastLive("room", 1), ringside.ErrTurnAborted), true)
+	equal(t, errors.Is(ended.EmitLive("room", strings.Repeat("0", 32), 1), ringside.ErrTurnAborted), true)
+}
+
+func TestARequestWithoutATurnHasNoEffects(t *testing.T) {
+	key := keyOf(t)
+	status, _ := ask("GET", "/v1/route/"+escape(key)+serve(func(turn *Turn, _ http.ResponseWriter, _ *http.Request) error {
+		fails(t, turn.Items().Put("a", 1), "without a turn")
+		fails(t, turn.TrySend(key, "/due", nil, Options{"cron": "0 2 * * *"}), "without a turn")
+		equal(t, result(turn.Items().Count(Range{})), 0)
+		return turn.BroadcastLive(key, "hello")
+	}), "", "Accept", "text/event-stream")
+	equal(t, status, 200)
+	equal(t, strings.Contains(outboxOf(key), "/due"), false)
+}
+
+func TestAHandlerCanRefuseAMistypedTimeOrClose(t *testing.T) {
+	commit(t, keyOf(t), func(turn *Turn) {
+		must(turn.SetAlarm("1h"))
+		for _, set := range []func(string) error{turn.SetTTL, turn.SetAlarm, turn.SetSocketTTL} {
+			fails(t, set("soon"), "must be a duration")
+		}
+		equal(t, []string{turn.TTL, turn.Alarm, turn.SocketTTL}, []string{"", "1h", ""})
+		for _, code := range []int{0, 999, 1004, 1006, 1015, 2999, 5000} {
+			fails(t, turn.TryDisconnect("1", code, ""), "close code")
+		}
+		for _, reason := range []string{strings.Repeat("é", 62), "\xff"} {
+			fails(t, turn.TryDisconnectAll(1000, reason), "123 bytes of UTF-8")
+		}
+		for _, code := range []int{1000, 1003, 1007, 1014, 3000, 4999} {
+			must(turn.TryDisconnectAll(code, strings.Repeat("x", 123)))
+		}
+	})
 }

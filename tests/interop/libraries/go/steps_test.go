@@ -74,4 +74,10 @@ func TestAMisusedStepSaysWhatToDo(t *testing.T) {
 	fails(t, step(turn, "a", "", nil), "its own name")
 	fails(t, step(turn, "", "", nil), "1 to 256 bytes")
 	fails(t, step(turn, "large", strings.Repeat("x", 1<<20), nil), "the limit is 1048576")
+	equal(t, step(turn, "large", "", nil), nil)
+}
+
+func TestAStepHasTheIdempotencyKeyThatAllLibrariesDerive(t *testing.T) {
+	key := result(ringside.Step(&Turn{MessageID: "1"}, "é", func(key string) (string, error) { return key, nil }))
+	equal(t, key, "0b54d42a0d9a00bd9a66c8c63466fbc0b8d4a70dabae2445278108ad417210c0")
 }
