@@ -38,13 +38,15 @@ servers:
 tags:
   - {name: routing, description: Forward requests to apps}
   - {name: state, description: Read and change a key's state (state.store)}
+  - {name: items, description: "A key's ordered collection of named items (state.store)"}
   - {name: messages, description: "Jobs, which are stored requests that ringside delivers to a key later (state.store)"}
+  - {name: steps, description: "Results that a job records, so that a retry doesn't repeat finished work (state.store)"}
   - {name: streams, description: "A key's append-only logs, using the Durable Streams protocol (state.store)"}
   - {name: sockets, description: WebSockets and server-sent events that ringside keeps open for a key (state.store; proto/spec/forwarding.md describes their events)}
   - {name: ring, description: Find out which member owns a key}
   - {name: members, description: List and manage members}
   - {name: events, description: "Events, logs and statistics"}
-  - {name: operation, description: Health, metrics and this document}
+  - {name: operation, description: "Health, metrics and this document"}
 
 paths:
   /v1/route/{key}/{path}:
@@ -69,7 +71,8 @@ paths:
         ringside adds the headers Ringside-Key (percent-encoded), Ringside-Owner, Ringside-From and Ringside-Hops,
         plus Ringside-App-Token if security.app_token_file is set. Ringside-Owner-Since is when the owner got the key,
         as far as it knows, in milliseconds since 1970; you can use it for fencing, but it is not a lock.
-        Ringside-Deadline is the RFC 3339 time until which ringside waits for the response headers.
+        Ringside-Deadline is the RFC 3339 time until which ringside waits for the response headers. Ringside-Turn is
+        none if the request runs without its key's turn, as a long poll does, and absent otherwise; a client can't set it.
 
 
         X-Request-Id and traceparent (W3C Trace Context) are passed on, and generated if they are missing (traceparent
@@ -77,7 +80,7 @@ paths:
         listen.ingress, ingress.forwarded controls X-Forwarded-For, -Host and -Proto.
 
 
-        The app can return Ringside-Effects to send messages, append to streams and write to sockets
+        The app can return Ringside-Effects to change items, send messages, append to streams and write to sockets
         (config/guide/concepts/effects.md). If it responds to a GET or HEAD with 200 or 204 and Ringside-Stream: NAME,
         the client receives that stream, as if it had requested /v1/stream/{key}/{name}. NAME may be followed by
         `; offset=OFFSET` or `; last=N`, which applies if the request has no position of its own.
@@ -244,16 +247,20 @@ paths:
     delete:
       tags: [state]
       summary: Delete the state of a key
-      description: Deletes the value and the alarm. The key's messages, streams and stored responses are kept.
+      description: Deletes the value and the alarm. The key's items, messages, steps, streams and stored responses are kept.
       parameters: *state_conditions
       responses: *state_changed
     post:
       tags: [state]
-      summary: Erase a key's state, messages, streams and stored responses
+      summary: Erase a key's state, items, messages, steps, streams and stored responses
       description: >-
-        Deletes the value, alarm, messages, streams and stored responses in one transaction. The version is kept. If a
-        client retries a request that has already run, it gets 409 `response_not_stored` and the request doesn't run
-        again.
+        Deletes the value, alarm, items, messages, steps, streams and stored responses in one transaction. The version
+        is kept. If a client retries a request that has already run, it gets 409 `response_not_stored` and the request
+        doesn't run again.
+
+
+        The rows of a large collection of items are removed in batches, and the call responds only when all are gone.
+        If it fails or times out before then, repeat it to continue where it stopped.
       parameters:
         - {name: erase, in: query, required: true, schema: {type: boolean, enum: [true]}}
         - {name: If-Match, in: header, schema: {type: string}, description: "an ETag, or * for any value; 412 if the key is at a different version"}
@@ -307,6 +314,131 @@ paths:
         "400": {$ref: "#/components/responses/problem"}
         "404": {$ref: "#/components/responses/problem"}
         "503": {$ref: "#/components/responses/problem_later"}
+
+  /v1/items/{key}/{name}:
+    parameters:
+      - {$ref: "#/components/parameters/key_path"}
+      - {name: name, in: path, required: true, description: Percent-encoded; may contain slashes, schema: {$ref: "#/components/schemas/ItemName"}}
+      - {$ref: "#/components/parameters/timeout"}
+      - {$ref: "#/components/parameters/call_chain"}
+    get:
+      tags: [items]
+      summary: Read an item
+      description: >-
+        With the Ringside-Call-Chain of a running request for the same key, a read sees the items as of the start of
+        that turn, plus the changes that the turn has made by calls, including nested requests to its own key. It doesn't
+        see the turn's effects, which only arrive with the response. If anyone else has changed the items under the turn,
+        it gets 409 `state_changed`.
+
+
+        Any other read is served from the store by the member that receives it. It takes no turn, and sees every change
+        that has been confirmed.
+      responses:
+        "200":
+          description: The content, with the media type it was stored with
+          headers: &stored_data_headers
+            Content-Security-Policy: {schema: {type: string}, description: "sandbox, so that browsers don't run scripts in the content"}
+          content: {"*/*": {schema: {type: string, format: binary}}}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "409": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+    put:
+      tags: [items]
+      summary: Create or replace an item
+      description: >-
+        The body is the content, of at most 1 MiB, and Content-Type is its media type (application/octet-stream by
+        default). Items have no versions, so If-Match and If-None-Match get 400.
+
+
+        With the Ringside-Call-Chain of a running request for the same key, the change joins that request's turn. A
+        turn can make 10,000 changes of 16 MiB in total, and a call beyond that gets 429 `outbox_full`. With the chain
+        of another key's open turn, the call gets 409 `conflict`. Without a chain, it waits for the key's turn like a
+        request, so a handler must pass on the chain or it will wait for itself.
+      parameters:
+        - &item_idempotency {name: Idempotency-Key, in: header, schema: {type: string}, description: "a retry succeeds without applying the change again, or gets 422 if its body differs"}
+      requestBody: {$ref: "#/components/requestBodies/any"}
+      responses: &items_changed
+        "202": *in_turn
+        "204": {description: Stored}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "409": {$ref: "#/components/responses/problem"}
+        "413": {$ref: "#/components/responses/problem"}
+        "422": {$ref: "#/components/responses/problem"}
+        "429": {$ref: "#/components/responses/problem_later"}
+        "503": {$ref: "#/components/responses/problem_later"}
+        "504": {$ref: "#/components/responses/problem"}
+    delete:
+      tags: [items]
+      summary: Delete an item
+      description: Succeeds even if the item doesn't exist. Ringside-Call-Chain follows the same rules as for PUT.
+      parameters:
+        - *item_idempotency
+      responses: *items_changed
+  /v1/items/{key}:
+    parameters:
+      - {$ref: "#/components/parameters/key_path"}
+      - {$ref: "#/components/parameters/timeout"}
+      - {$ref: "#/components/parameters/call_chain"}
+    get:
+      tags: [items]
+      summary: List or count a key's items, or read several by name
+      description: >-
+        Items are ordered by the UTF-8 bytes of their names. If you combine prefix, start and end, an item must match
+        all of them. An unknown parameter gets 400. Ringside-Call-Chain follows the same rules as when you read one item.
+
+
+        Outside a turn, each page is a consistent snapshot, but changes may be committed between two pages, or during
+        a count of thousands of items.
+      parameters:
+        - &item_prefix {name: prefix, in: query, schema: {type: string}, description: only names that begin with this}
+        - &item_start {name: start, in: query, schema: {type: string}, description: the lower bound of the names (inclusive)}
+        - &item_end {name: end, in: query, schema: {type: string, minLength: 1}, description: the upper bound of the names (exclusive)}
+        - {name: after, in: query, schema: {type: string}, description: "continue after this name, in the direction of reading"}
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}, description: a page ends early once it exceeds 4 MiB}
+        - {name: reverse, in: query, schema: {type: boolean, default: false}, description: read in descending order; start and end keep their meaning}
+        - {name: names_only, in: query, schema: {type: boolean, default: false}, description: return each item's size instead of its content}
+        - {name: count, in: query, schema: {type: boolean, default: false}, description: "return only the number of items, which takes time in proportion to it. Can't be combined with `limit`"}
+        - name: name
+          in: query
+          description: >-
+            Repeat this to read several items by name. Missing ones are left out, and the call gets 400 if the others
+            exceed 16 MiB together. Can't be combined with other parameters
+          schema: {type: array, maxItems: 100, items: {$ref: "#/components/schemas/ItemName"}}
+      responses:
+        "200":
+          description: The items, or their number
+          content: {application/json: {schema: {oneOf: [{$ref: "#/components/schemas/Items"}, {$ref: "#/components/schemas/ItemCount"}]}}}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "409": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+    post:
+      tags: [items]
+      summary: Change several items atomically
+      description: >-
+        Applies the changes in order, and either all of them or none. The body is limited to 24 MiB, and to 10,000
+        changes of 16 MiB in total. Ringside-Call-Chain follows the same rules as when you store one item.
+      parameters:
+        - *item_idempotency
+      requestBody:
+        required: true
+        content: {application/json: {schema: {type: array, maxItems: 10000, items: {$ref: "#/components/schemas/ItemChange"}}}}
+      responses: *items_changed
+    delete:
+      tags: [items]
+      summary: Delete a range of items
+      description: >-
+        Give at least one parameter; an empty prefix deletes all items. The deletion takes effect at once, and the rows
+        of a large range are removed in the background. Ringside-Call-Chain follows the same rules as when you store
+        one item.
+      parameters:
+        - *item_prefix
+        - *item_start
+        - *item_end
+        - *item_idempotency
+      responses: *items_changed
 
   /v1/send/{key}/{path}:
     post:
@@ -445,6 +577,48 @@ paths:
         "204": {description: Stored}
         "400": {$ref: "#/components/responses/problem"}
         "404": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+
+  /v1/steps/{key}/{id}/{name}:
+    parameters:
+      - {$ref: "#/components/parameters/key_path"}
+      - {name: id, in: path, required: true, description: The Ringside-Message-Id of a job that this key handles, schema: {type: string}}
+      - {name: name, in: path, required: true, description: "1 to 256 bytes, percent-encoded", schema: {type: string, minLength: 1}}
+      - {$ref: "#/components/parameters/timeout"}
+      - {$ref: "#/components/parameters/call_chain"}
+    get:
+      tags: [steps]
+      summary: Read the recorded result of a step
+      description: A step that has no result yet gets 404 `not_found`.
+      responses:
+        "200":
+          description: The result, with the media type it was recorded with
+          headers: *stored_data_headers
+          content: {"*/*": {schema: {type: string, format: binary}}}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+    put:
+      tags: [steps]
+      summary: Record the result of a step
+      description: >-
+        Stores the body, of at most 1 MiB, at once and outside the turn's transaction. The call is safe to retry. A job
+        can record 10,000 steps of 32 MiB in total, and gets 409 `conflict` after that.
+
+
+        Pass on the job's Ringside-Call-Chain, so that an attempt that has ended gets 409 `turn_aborted` and can't
+        overwrite the results of a later one. With the chain of another key's open turn, the call gets 409 `conflict`.
+
+
+        Results survive failed attempts, crashes and dead-lettering. They are deleted in the commit that completes the
+        job, when the key is erased, and within about ten minutes after the job is cancelled or its dead letter is deleted.
+      requestBody: {$ref: "#/components/requestBodies/any"}
+      responses:
+        "204": {description: Stored}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "409": {$ref: "#/components/responses/problem"}
+        "413": {$ref: "#/components/responses/problem"}
         "503": {$ref: "#/components/responses/problem_later"}
 
   /v1/stream/{key}/{name}:
@@ -678,9 +852,11 @@ paths:
 
 
         The call succeeds even if the key has no sockets. It gets 409 if it has the Ringside-Call-Chain of another
-        key's open turn. After 503 state_unconfirmed, the sockets may still have received the message.
+        key's open turn, unless it also has Ringside-Live. After 503 state_unconfirmed, the sockets may still have
+        received the message.
       parameters:
         - {name: except, in: query, schema: {$ref: "#/components/schemas/SocketId"}, description: skip this socket}
+        - &socket_live {name: Ringside-Live, in: header, schema: {type: boolean, enum: [true]}, description: "take effect immediately, for any key; 409 turn_aborted unless the turn of Ringside-Call-Chain is still running"}
       requestBody: {$ref: "#/components/requestBodies/any"}
       responses: &socket_output
         "202": {description: "The call joined the turn of Ringside-Call-Chain, so the message is only sent if that turn commits"}
@@ -710,6 +886,8 @@ paths:
       tags: [sockets]
       summary: Send a message to one socket
       description: The body and Ringside-Call-Chain follow the same rules as when you send to all of the key's sockets.
+      parameters:
+        - *socket_live
       requestBody: {$ref: "#/components/requestBodies/any"}
       responses: *socket_output
     delete:
@@ -2186,6 +2364,72 @@ components:
       required: [messages]
       properties:
         messages: {type: integer, minimum: 1, description: the number of messages that were erased}
+    ItemName:
+      type: string
+      minLength: 1
+      description: "UTF-8 without NUL, of at most 1024 bytes. The name and the percent-encoded key are limited to 2600 bytes together"
+    Items:
+      type: object
+      additionalProperties: false
+      required: [items]
+      properties:
+        items:
+          type: array
+          items:
+            type: object
+            description: "Has exactly one of json, text, base64 and bytes"
+            additionalProperties: false
+            required: [name, type]
+            properties:
+              name: {$ref: "#/components/schemas/ItemName"}
+              type: {type: string, description: its media type}
+              json: {nullable: true, description: "the content, embedded verbatim, if its type is JSON and it is valid JSON"}
+              text: {type: string, description: "the content, if its type is text/* and it is valid UTF-8"}
+              base64: {type: string, format: byte, description: any other content}
+              bytes: {type: integer, minimum: 0, description: "the size of the content, with names_only"}
+        next:
+          type: string
+          nullable: true
+          description: "Links to the next page, or is null on the last one. A page with a link may be short, but is never empty. A read by name has no such field"
+          example: "/v1/items/board?prefix=shape%2F&after=shape%2F17"
+    ItemCount:
+      type: object
+      additionalProperties: false
+      required: [count]
+      properties:
+        count: {type: integer, minimum: 0}
+    ItemChange:
+      description: The same objects are also effects, which the app can return in Ringside-Effects
+      oneOf:
+        - type: object
+          description: "Creates or replaces an item. Give its content in one of json, text and base64"
+          additionalProperties: false
+          required: [put]
+          properties:
+            put: {$ref: "#/components/schemas/ItemName"}
+            json: {nullable: true}
+            text: {type: string}
+            base64: {type: string, format: byte}
+            type: {type: string, maxLength: 256, description: "the media type, if it isn't the default for that kind of content"}
+        - type: object
+          description: "Deletes an item, if it exists"
+          additionalProperties: false
+          required: [delete]
+          properties:
+            delete: {$ref: "#/components/schemas/ItemName"}
+        - type: object
+          description: Deletes the items that match all the given fields. An empty prefix matches every item
+          additionalProperties: false
+          required: [delete_range]
+          properties:
+            delete_range:
+              type: object
+              additionalProperties: false
+              minProperties: 1
+              properties:
+                prefix: {type: string}
+                start: {type: string, description: inclusive}
+                end: {type: string, minLength: 1, description: exclusive}
     MessageSent:
       type: object
       additionalProperties: false

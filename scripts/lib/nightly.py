@@ -14,7 +14,8 @@ OF_STATE = """
     keys/test_state keys/test_state_faults keys/test_state_grpc keys/test_state_rolling keys/test_repeats keys/test_stored_responses keys/test_turns
     keys/test_shared_turns keys/test_response_fields keys/test_computed_times keys/test_transactions store/test_rows ownership/test_stay
     ownership/test_moves messages/test_alarms messages/test_sends messages/test_jobs messages/test_job_tools streams/test_calls streams/test_faults
-    streams/test_stores streams/test_moves sockets/test_sockets dapr/test_dapr dapr/test_faults""".split()
+    streams/test_stores streams/test_moves sockets/test_sockets dapr/test_dapr dapr/test_faults
+    items/test_semantics items/test_stores items/test_large_keys steps/test_steps""".split()
 
 
 @dataclass
@@ -42,7 +43,7 @@ PARTS = {
                     ["scripts/dev", "bench", "deploys"]),
     "without-dapr": Part("a build without the adapter for Dapr passes all other tests", ["scripts/test", "--slow", "--without-dapr"],
                          {"RINGSIDE_BUILD": "build/without-dapr"}),
-    "without-features": Part("with sockets deleted, and then streams too, the rest builds and passes its tests",
+    "without-features": Part("with sockets, streams, steps and items deleted one after another, the rest builds and passes its tests",
                              ["python3", "scripts/lib/delete_features.py"]),
     "package": Part("the Debian package installed, run, upgraded and purged in a fresh Debian", ["scripts/dev", "package", "--try"]),
     "fresh-systems": Part("scripts/demo and scripts/test in a fresh Debian 12 and 13; the archive of the former on a bare Debian 13",

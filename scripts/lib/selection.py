@@ -30,7 +30,7 @@ GROUPS = {
         cluster/messages/test_job_tools cluster/messages/test_poison cluster/messages/test_transfers cluster/obs/test_traces
         cluster/ownership/test_moves* cluster/ownership/test_stay cluster/routes/test_*sessions cluster/run/test_run
         cluster/sockets/test_closes cluster/sockets/test_faults cluster/sockets/test_keepalive cluster/sockets/test_recovery
-        cluster/sockets/test_retries cluster/sockets/test_surroundings
+        cluster/sockets/test_retries cluster/sockets/test_surroundings cluster/items/test_stores cluster/items/test_large_keys
         cluster/store/test_backups cluster/store/test_cache cluster/store/test_check cluster/store/test_clock cluster/store/test_failover
         cluster/store/test_growth cluster/store/test_load cluster/store/test_pools cluster/store/test_power cluster/store/test_proxies
         cluster/store/test_queries cluster/store/test_rows cluster/store/test_servers cluster/store/test_setup

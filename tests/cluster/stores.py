@@ -18,10 +18,12 @@ from due_alarms import slice_of  # noqa: E402
 
 ON_CITUS = os.environ.get("RINGSIDE_TEST_STORE") == "citus"
 # Those with slices.
-TABLES = ("ringside_state", "ringside_answers", "ringside_messages", "ringside_streams", "ringside_chunks", "ringside_sockets")
+TABLES = ("ringside_state", "ringside_answers", "ringside_messages", "ringside_streams", "ringside_chunks", "ringside_sockets",
+          "ringside_items", "ringside_deleted_ranges", "ringside_steps")
 
 
 def drop_tables(server):
+    server.sql("DROP VIEW IF EXISTS ringside_key_items")
     server.sql(f"DROP TABLE IF EXISTS ringside_store, ringside_members, {', '.join(TABLES)}")
 
 

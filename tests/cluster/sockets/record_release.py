@@ -11,7 +11,7 @@ import time
 
 from keyed import state
 from sockets.member_wire import subject, tap
-from sockets.releases import CONTEXT, JSON, RELEASES, VALUES, ReleaseTest, pay, produce, public_names
+from sockets.releases import CONTEXT, ITEMS, JSON, RELEASES, VALUES, ReleaseTest, item, pay, produce, public_names
 from senders import Hold, call, respond, send, stop_daemon
 from socket_case import close_frame
 from support import run
@@ -50,6 +50,19 @@ class Stores(ReleaseTest):
         self.apps.handlers["paid"] = respond(status=201, body=b"invoice 7", Location="/invoices/7", Ringside_State="12")
         self.done(pay(self.a, "paid"))
 
+    def add_items(self):
+        """A commit deletes only the first 1,000 rows of a range, and a tombstone hides the other three. One of those is written again."""
+        self.done(call(self.a, "POST", "/v1/items/board", json.dumps([{"put": f"old/{n:04}", "json": n} for n in range(1003)])))
+        self.done(call(self.a, "DELETE", "/v1/items/board?prefix=old/"))
+        for name, (kind, content) in ITEMS.items():
+            self.done(item(self.a, name, "PUT", content, Content_Type=kind))
+
+    def add_step(self):
+        self.apps.handlers["order"] = respond(status=400)
+        self.sent(send(self.a, "order", b"shipped"))
+        self.wait_states("order", "dead")
+        self.done(call(self.a, "PUT", f"/v1/steps/order/{self.listed('order', 'id')[0]}/charge", b'{"receipt":7}', Content_Type=JSON))
+
     def add_streams(self):
         self.done(call(self.a, "PUT", "/v1/stream/log/closed", VALUES["large"][1], Content_Type="text/plain"))
         self.done(call(self.a, "POST", "/v1/stream/log/closed", b"end", Content_Type="text/plain", Stream_Closed="true"))
@@ -79,6 +92,8 @@ class Stores(ReleaseTest):
         self.restart(a, b)
         self.began = time.time_ns() // 1_000_000
         self.add_values()
+        self.add_items()
+        self.add_step()
         self.add_streams()
         self.on("room", open=respond(Ringside_Socket_State='{"user":"eve"}'))
         self.connect("room").echo()
@@ -96,6 +111,8 @@ class Stores(ReleaseTest):
         stopped.kill()
 
     def write_sql(self, name, lines):
+        has_tombstone = any(re.match(r"INSERT INTO \S*ringside_deleted_ranges", line) for line in lines)
+        self.assertEqual(has_tombstone, name != "backup.sql", "only a backup leaves out deleted ranges")
         write(name, [f"-- Written by ringside {version()} from {self.began} on, in milliseconds since 1970.", *lines])
 
     def test_record_a_file_and_its_backup(self):

@@ -1,5 +1,6 @@
 """Shared by record_release.py, which writes the fixtures of a release, and by test_release_*.py, which read those of 1.0.0."""
 import re
+import urllib.parse
 
 from senders import PATIENT, call
 from socket_case import OwnRooms, with_ingress
@@ -11,6 +12,7 @@ FIXTURES = RELEASES / "1.0.0"
 JSON = "application/json"
 VALUES = {"small": (JSON, b'{"items":["tea"]}'), "large": ("text/plain", b"0123456789" * 420),
           "binary/\u00e4 %": ("application/octet-stream", bytes(range(256)))}
+ITEMS = {"a": VALUES["small"], "b/\u00e4 %": VALUES["binary/\u00e4 %"], "old/1001": ("text/plain", b"written again")}  # in the order of their names
 TRACE_ID = "0af7651916cd43dd8448eb211c80319c"
 CONTEXT = {"traceparent": f"00-{TRACE_ID}-b7ad6b7169203331-01", "baggage": "tenant=7"}
 
@@ -22,6 +24,10 @@ def pay(host, key, body=b"12"):
 def produce(host, number):
     return call(host, "POST", "/v1/stream/log/produced", f"[{number}]", Content_Type=JSON, Producer_Id="p", Producer_Epoch="3",
                 Producer_Seq=str(number))
+
+
+def item(host, name, method="GET", body=None, **headers):
+    return call(host, method, f"/v1/items/board/{urllib.parse.quote(name)}", body, **headers)
 
 
 def public_names(host):

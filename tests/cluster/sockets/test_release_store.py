@@ -8,7 +8,7 @@ import time
 import pytest
 
 from keyed import WAIT_SECONDS, state
-from sockets.releases import CONTEXT, FIXTURES, TRACE_ID, VALUES, ReleaseTest, pay, produce
+from sockets.releases import CONTEXT, FIXTURES, ITEMS, JSON, TRACE_ID, VALUES, ReleaseTest, item, pay, produce
 from senders import call, outcome, retry
 from socket_case import LOSS_SECONDS
 from store_case import needs_postgres
@@ -18,7 +18,7 @@ from postgres import Postgres
 pytestmark = pytest.mark.keyed
 
 TIMES = {"state": ("expires", "changed", "alarm", "next_message"), "answers": ("expires",), "messages": ("due", "failing_since"),
-         "streams": ("expires",), "sockets": ("opened",)}
+         "streams": ("expires",), "sockets": ("opened",), "steps": ("expires",)}
 NEVER = 2**63 - 1
 
 
@@ -52,6 +52,28 @@ class Continues:
         """A client may have kept an ETag."""
         count, chance = divmod(int(re.search(r"'small', ?\d+, ?(\d+)", self.text)[1]), 2**24)
         self.assertEqual(state(self.a, "small", "PUT", b"new", If_Match=f'"{count}-{chance:06x}"').status, 204)
+
+    def check_items(self):
+        def names():
+            return [each["name"] for each in call(self.a, "GET", "/v1/items/board").json()["items"]]
+
+        self.assertEqual(names(), list(ITEMS))  # without those in the deleted range
+        for name, expected in ITEMS.items():
+            answer = item(self.a, name)
+            self.assertEqual((answer["Content-Type"], answer.body), expected)
+        self.assertEqual(item(self.a, "old/1002", "PUT", b"new").status, 204)
+        self.assertEqual(names(), [*ITEMS, "old/1002"])
+        self.assertEqual(call(self.a, "POST", "/v1/state/board?erase=true").status, 204)
+        self.assertEqual(names(), [])
+
+    def check_step(self):
+        job, = self.listed("order", "id")
+        step = f"/v1/steps/order/{job}/charge"
+        answer = call(self.a, "GET", step)
+        self.assertEqual((answer["Content-Type"], answer.body), (JSON, b'{"receipt":7}'))
+        retry(self.a, "order", job)
+        self.wait_value("order", b"shipped")
+        self.assertEqual(outcome(call(self.a, "GET", step)), (404, "not_found"))
 
     def check_stored_response(self):
         answer = pay(self.a, "paid")
@@ -115,7 +137,8 @@ class Continues:
     def test_a_member_serves_all_that_it_contains(self):
         self.restart(self.member("a", self.load()))
         for check in (self.check_values, self.check_versions, self.check_stored_response, self.check_alarm, self.check_failed_messages,
-                      self.check_schedules, self.check_receipt, self.check_paused_messages, self.check_streams, self.check_socket):
+                      self.check_schedules, self.check_receipt, self.check_paused_messages, self.check_streams, self.check_socket,
+                      self.check_items, self.check_step):
             with self.subTest(check.__name__):
                 check()
 

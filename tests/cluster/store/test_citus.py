@@ -60,7 +60,7 @@ class Distribution(OnCitus):
     def assert_distributed(self):
         tables = self.database.sql("""SELECT logicalrelid, column_to_column_name(logicalrelid, partkey), count(*) OVER (PARTITION BY colocationid)
                                       FROM pg_dist_partition WHERE partmethod = 'h'""")
-        existing = [table for table in TABLES if self.database.sql(f"SELECT to_regclass('{table}')")]  # a build may lack streams or sockets
+        existing = [table for table in TABLES if self.database.sql(f"SELECT to_regclass('{table}')")]  # a build may lack some features
         self.assertCountEqual(tables.splitlines(), [f"{table}|slice|{len(existing)}" for table in existing])
         shards = self.database.sql("SELECT nodeport, count(*) FROM citus_shards WHERE table_name = 'ringside_state'::regclass GROUP BY 1")
         self.assertCountEqual(shards.splitlines(), [f"{worker.port}|3" for worker in self.database.workers])

@@ -25,7 +25,7 @@ class Tables:
         self.assertIn(cause, host.daemon.log())
 
     def drop_tables(self):
-        self.execute("; ".join(f"DROP TABLE {table}" for table in self.tables()))
+        self.execute("DROP VIEW IF EXISTS ringside_key_items; " + "; ".join(f"DROP TABLE {table}" for table in self.tables()))
 
     def test_dropped_tables_are_reported_and_not_created_again(self):
         host = self.start_alone()

@@ -406,6 +406,7 @@ TEST_CASE("every documented status of the API's own pages is produced by a sampl
     if (is_forwarding(path) || path.starts_with("/v1/state") || path == "/v1/alarms") continue;
     if (path.starts_with("/v1/send/") || path.starts_with("/v1/messages")) continue;  // likewise
     if (path.starts_with("/v1/stream") || path.starts_with("/v1/pauses")) continue;   // likewise
+    if (path.starts_with("/v1/items") || path.starts_with("/v1/steps")) continue;     // likewise
     if (path == "/v1/scatter") continue;            // likewise: tests/cluster/api/test_scatter.py
     if (path.starts_with("/v1/sockets")) continue;  // likewise: tests/cluster/sockets/test_api.py
     for (const auto& [method, operation] : item.items())
