@@ -28,7 +28,7 @@ class RowBatch final : public CopiedRow {
     if (&table == &schema.state) {
       selected[state_column::value] = from.value;
       std::ranges::transform(schema.parts, selected.begin() + state_column::first_summary,
-                             &PartTables::summary_sql);
+                             [](const PartTables* each) { return each->summary_sql(); });
     }
     query_ = "SELECT " + joined(selected, ", ") + " FROM " + std::string(table.name);
     insert_target_ = std::string(table.name) + " (" + table.column_names + ")";

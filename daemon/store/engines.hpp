@@ -108,6 +108,8 @@ class SqlStore : public Store {
   // Returns an SQL expression for a row's physical location, which finds the row without an index. Another
   // row may reuse the location later.
   [[nodiscard]] virtual std::string row_location_sql() = 0;
+  // Returns a condition, followed by AND, that limits a table to the shard in $1. Empty if there is only one shard.
+  [[nodiscard]] virtual std::string shard_condition_sql() const { return {}; }
   // Reads a page for a sweep, skipping locked rows. $2 is `from`, and $3 is `before`.
   virtual Answer<void> select_page(const Shard&, const ShardSql&, WallTime from, WallTime before,
                                    const OnRow&) = 0;

@@ -56,8 +56,8 @@ struct PartDeclaration {
   bool needs_purge = false;
   std::vector<View> views{};
 
-  // An SQL expression for the summary in a row of ringside_state. It is 0 if Lasts::while_stored has ended.
-  [[nodiscard]] std::string summary_sql() const;
+  // An SQL expression for the summary in a row of ringside_state. It is 0 if Lasts::while_stored has ended. `in_shard` begins the condition of each subquery, because Citus only keeps a statement within one shard if all of its tables are limited to that.
+  [[nodiscard]] std::string summary_sql(std::string_view in_shard = {}) const;
 };
 
 // Keys whose parts are to be loaded, with the versions and summaries that their rows have.

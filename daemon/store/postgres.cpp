@@ -275,6 +275,7 @@ class Postgres final : public SqlStore {
     return run_in_shard(shard, {sql.head, sql.rest + row_condition},
                         PgParameters::of(shard, millis(before), keys, ids, places), {});
   }
+  [[nodiscard]] std::string shard_condition_sql() const override { return session_.slice_condition(); }
   [[nodiscard]] std::string row_location_sql() override {
     return connection().is_postgres() ? "CAST(ctid AS text)" : "id";
   }

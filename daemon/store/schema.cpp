@@ -166,14 +166,13 @@ std::string validation_error(const Contents& has, Dialect dialect, const Expecte
 }  // namespace
 
 // These are scalar subqueries, because PostgreSQL may run an EXISTS by hashing the whole table.
-std::string PartDeclaration::summary_sql() const {
+std::string PartDeclaration::summary_sql(std::string_view in_shard) const {
   const std::string column(summary.column);
   if (summary.lasts != Summary::Lasts::while_stored) return column;
   std::string has_rows;
   for (const TableSchema* each : tables)
-    has_rows +=
-        "(SELECT 1 FROM " + std::string(each->name) +
-        " AS part WHERE part.key = ringside_state.key AND part.slice = ringside_state.slice LIMIT 1), ";
+    has_rows += "(SELECT 1 FROM " + std::string(each->name) + " AS part WHERE " + std::string(in_shard) +
+                "part.key = ringside_state.key AND part.slice = ringside_state.slice LIMIT 1), ";
   return "CASE WHEN " + column + " = 0 THEN 0 ELSE " + column + " * coalesce(" + has_rows + "0) END";
 }
 

@@ -109,14 +109,15 @@ Answer<void> Sweep::sweep_state(Cursor& cursor, WallTime now) {
     if (!is_needed) removed.push_back({std::string(row.text(1))});
     if (is_needed || may_be_needed) kept.push_back({std::string(row.text(1))});
   };
-  std::string select = "SELECT expires, key, alarm", without_parts = "alarm = 0 AND ";
-  for (const PartTables* each : schema.parts) {
-    select.append(", ").append(each->summary.column);
-    without_parts += each->summary_sql() + (each->summary.lasts == until_time ? " < $2 AND " : " = 0 AND ");
-  }
+  std::string select = "SELECT expires, key, alarm";
+  for (const PartTables* each : schema.parts) select.append(", ").append(each->summary.column);
   auto done = read_expired_page(cursor, select + " FROM ringside_state", before, classify_row);
   if (!done) return done;
 
+  std::string without_parts = "alarm = 0 AND ";
+  for (const PartTables* each : schema.parts)
+    without_parts += each->summary_sql(store_.shard_condition_sql()) +
+                     (each->summary.lasts == until_time ? " < $2 AND " : " = 0 AND ");
   done = modify_expired_rows(cursor, {"DELETE FROM ringside_state", without_parts}, before, removed);
   if (!done && done.error().obstacle == keys::Obstacle::none) return done;
   // If the delete was rejected, for example by a foreign key, clear the values instead.
