@@ -248,6 +248,26 @@ SOCKET_MUTATIONS = [
      "(attempt == app_lost || attempt == member_lost)", "attempt == app_lost"),
 ]
 
+# Faults in items and steps.
+ITEM_MUTATIONS = [
+    ("a turn misses the items of commits in flight", "../items/calls.cpp", "overlay.add(commit->changes);", "static_cast<void>(commit);"),
+    ("a turn misses the items of its own calls", "../items/calls.cpp", "if (turn.change) overlay.add(", "if (false) overlay.add("),
+    ("a turn reads items that are newer than its value", "../items/calls.cpp", "!turn_items_->builds_on(*fetched.version)", "false"),
+    ("a commit ignores that the items it has read have changed", "../items/model/items.cpp", "      return false;", "      break;"),
+    ("a change from outside does not wait for the turn", "../items/calls.cpp", ".takes_turn = true", ".takes_turn = false"),
+    ("a confirmed write drops the items of later commits", "../items/model/items.cpp", "rest->unstored.assign(later, unstored.end());", ""),
+    ("a deleted range spares the items that were just put", "../items/model/items.cpp",
+     "items_.erase(items_.lower_bound(range.start), items_.lower_bound(range.end));", ""),
+    ("a read ignores tombstones", "../items/tables.cpp", "is_hidden(tombstones, each.item.name, each.version)", "false"),
+    ("a tombstone hides the items of its own commit", "../items/tables.cpp", "each.hides(name, version)", "each.hides(name, version - 1)"),
+    ("a purge deletes items that are newer than its tombstone", "../items/tables.cpp", "Bytes{step.end}, oldest->version};",
+     "Bytes{step.end}, INT64_MAX};"),
+    ("an erasure does not wait for the purge", "../worker/state/state_call.cpp", "return tables->needs_purge &&", "return false &&"),
+    ("a job from another key leaves its steps behind", "../steps/model/steps.cpp", "commit.request.is_delivery &&", "false &&"),
+    ("recording a step deletes the job's earlier ones", "../steps/model/steps.cpp", "++after->counts[step.job];",
+     "++after->counts[step.job];\nafter->unstored.push_back({draft.version, draft.now, {step.job, {}, nullptr}});"),
+]
+
 
 def run(command, **options):
     return subprocess.run([str(c) for c in command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
@@ -323,7 +343,8 @@ def main():
     for folder, mutations, *_ in SUITES.values():
         for mutation in mutations:
             planted_in(folder, mutation)
-    for mutation in STATE_MUTATIONS + PLACEMENT_MUTATIONS + HANDOVER_MUTATIONS + MESSAGE_MUTATIONS + SILENCE_MUTATIONS + SOCKET_MUTATIONS:
+    for mutation in (STATE_MUTATIONS + PLACEMENT_MUTATIONS + HANDOVER_MUTATIONS + MESSAGE_MUTATIONS + SILENCE_MUTATIONS + SOCKET_MUTATIONS
+                     + ITEM_MUTATIONS):
         planted_in("daemon/keys", mutation)
     if options.fit:
         return

@@ -241,8 +241,8 @@ class Judge {
   // A call that ringside answers itself needs no app, and survives the kill of any member but its entry.
   void check_own_call(const Call& call) {
     const auto has = [&](const char* path) { return call.request.find(path) != std::string::npos; };
-    if (!call.has_failed() ||
-        !(has(" /v1/state/") || has(" /v1/send/") || has(" /v1/stream/") || has(" /v1/messages/")))
+    if (!call.has_failed() || !(has(" /v1/state/") || has(" /v1/send/") || has(" /v1/stream/") ||
+                                has(" /v1/items/") || has(" /v1/messages/")))
       return;
     if (call.response.field("ringside-error") == "app_error") report("wrong_error", call, " blames the app");
     const auto excuses = [&](const Fault& fault) {

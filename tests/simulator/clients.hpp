@@ -31,6 +31,7 @@ class Clients {
   // Sends the operation to the app, by the API or by one of the ingress's routes.
   Call& route(const Operation&, std::string prefix = "", Fields = {}, Duration max_wait = 70s);
   Call& send(Operation& message, Fields = {});
+  Operation* send_job(const std::string& key, Script, Fields = {});  // see stories_of_jobs.cpp
   void report(std::string check, const std::string& key, std::string text);
   [[nodiscard]] std::span<const std::string> plan_keys() const { return keys_; }
 
@@ -101,7 +102,6 @@ class Clients {
   void fan_in(const std::string& key);
 
   // Stories about jobs (stories_of_jobs.cpp).
-  Operation* send_job(const std::string& key, Script, Fields = {});
   void stop_job(const std::string& key);
   void exhaust_job(const std::string& key);
   void compensate_job(const std::string& key);

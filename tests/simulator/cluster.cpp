@@ -378,6 +378,15 @@ std::string Cluster::stored_value(std::string_view key) {
   return row.value ? std::string(row.value->bytes()) : std::string();
 }
 
+std::map<std::string, std::string> Cluster::stored_pairs(const std::string& select, std::string_view key) {
+  std::map<std::string, std::string> pairs;
+  const auto add = [&pairs](const store::ResultRow& row) { pairs.emplace(row.text(0), row.text(1)); };
+  const auto done = scheduler_.at_host(
+      server_.host, [&] { return store_->select(select + " WHERE key = $1", {store::key_text(key)}, add); });
+  if (!done) throw std::runtime_error(done.error().text);
+  return pairs;
+}
+
 std::string Cluster::key_with_delivery() {
   for (const auto& each : stored_messages())
     if (!each.message->is_dead()) return each.key;

@@ -41,6 +41,9 @@ class Cluster {
   [[nodiscard]] keys::Row stored_row(std::string_view key);
   void change_row(std::string_view key, const std::function<void(keys::Write&)>&);
   [[nodiscard]] std::string stored_value(std::string_view key);
+  // Runs `select`, which has two columns and no WHERE, for the key's rows. Maps the first column to the second.
+  [[nodiscard]] std::map<std::string, std::string> stored_pairs(const std::string& select,
+                                                                std::string_view key);
   [[nodiscard]] std::string
   key_with_delivery();  // one that has an alarm or a message that is not dead; empty: none
   [[nodiscard]] std::vector<messages::KeyedMessage> stored_messages();

@@ -28,11 +28,13 @@ constexpr std::array<const char*, Fault::kinds> fault_names = {"join",
                                                                "no store",
                                                                "renewal of the store"};
 constexpr std::array<const char*, kinds_of_work> work_names = {
-    "long turns", "few writes",    "queues",        "busy keys",       "odd turns",     "obstructed rows",
-    "rivals",     "little memory", "failing turns", "leaving clients", "state calls",   "calls among keys",
-    "repeats",    "alarms",        "messages",      "timed messages",  "streams",       "erasure",
-    "expiry",     "stay",          "learn",         "actors",          "moving shards", "jobs",
-    "poison",     "sockets"};
+    "long turns",    "few writes",      "queues",        "busy keys",
+    "odd turns",     "obstructed rows", "rivals",        "little memory",
+    "failing turns", "leaving clients", "state calls",   "calls among keys",
+    "repeats",       "alarms",          "messages",      "timed messages",
+    "streams",       "erasure",         "expiry",        "stay",
+    "learn",         "actors",          "moving shards", "jobs",
+    "poison",        "sockets",         "items",         "steps"};
 
 template <class T>
 T one_of(Rng& rng, std::initializer_list<T> choices) {
@@ -173,6 +175,11 @@ void add_faults(Rng& rng, Plan& plan) {
   }
 }
 
+void set_items_and_steps(Plan& plan, bool is_wanted) {
+  for (const Work kind : {Work::items, Work::steps})
+    plan.work.set(static_cast<std::size_t>(kind), is_wanted && features().contains(kind));
+}
+
 }  // namespace
 
 std::string member_name(std::size_t index) {
@@ -218,6 +225,9 @@ Plan draw_plan(std::uint64_t seed) {
       plan.work.set(static_cast<std::size_t>(kind));
   }
 
+  // These have a random stream of their own, so the seeds without them run as if they didn't exist.
+  set_items_and_steps(plan, Rng(seed).fork().chance(1, 5));
+
   if (plan.has(Work::poison) && rng.chance(1, 3)) return plan;
   add_faults(rng, plan);
   return plan;
@@ -245,6 +255,13 @@ Plan draw_sockets(std::uint64_t seed) {
     plan.work.set(static_cast<std::size_t>(Work::poison));
     if (rng.chance(1, 2)) plan.faults.clear();
   }
+  return plan;
+}
+
+Plan draw_items(std::uint64_t seed) {
+  if (!features().contains(Work::items)) throw std::runtime_error("this build has no items");
+  Plan plan = draw_plan(seed);
+  set_items_and_steps(plan, true);
   return plan;
 }
 

@@ -80,8 +80,10 @@ enum class Work : std::uint8_t {
   jobs,
   poison,  // messages whose handlers end their app
   sockets,
+  items,
+  steps,
 };
-inline constexpr std::size_t kinds_of_work = 26;
+inline constexpr std::size_t kinds_of_work = 28;
 
 struct Plan {
   static constexpr Time load_begins = 10s, load_ends = 50s;
@@ -104,6 +106,7 @@ struct Plan {
 
 [[nodiscard]] Plan draw_plan(std::uint64_t seed);
 [[nodiscard]] Plan draw_sockets(std::uint64_t seed);  // all kinds of faults in a small cluster
+[[nodiscard]] Plan draw_items(std::uint64_t seed);    // draw_plan(), but always with items and steps
 [[nodiscard]] Plan draw_year(std::uint64_t seed);
 [[nodiscard]] std::string describe(const Fault&);
 [[nodiscard]] std::string describe(const Plan&);  // several lines

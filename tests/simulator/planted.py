@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Does the simulator find what is wrong? Plants the faults of keyed state, placement, messages and sockets (scripts/lib/mutations.py)
-and those of the random tester in a copy of the sources below the build folder. Fails if it misses one.
+"""Does the simulator find what is wrong? Plants the faults of keyed state, placement, messages, sockets, items and steps
+(scripts/lib/mutations.py) and those of the random tester in a copy of the sources below the build folder. Fails if it misses one.
 
 All faults are compiled into one program, and the environment variable PLANTED_FAULT selects one of them.
 """
@@ -14,12 +14,13 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path += [str(ROOT / "scripts" / "lib"), str(ROOT)]
-from mutations import (BUILDS, HANDOVER_MUTATIONS, MESSAGE_MUTATIONS, PLACEMENT_MUTATIONS, SILENCE_MUTATIONS,  # noqa: E402
-                       SOCKET_MUTATIONS, STATE_MUTATIONS, build, copy_sources, run)
+from mutations import (BUILDS, HANDOVER_MUTATIONS, ITEM_MUTATIONS, MESSAGE_MUTATIONS, PLACEMENT_MUTATIONS,  # noqa: E402
+                       SILENCE_MUTATIONS, SOCKET_MUTATIONS, STATE_MUTATIONS, build, copy_sources, run)
 from tests.monkey import planted as monkey  # noqa: E402
 
 FAULTS = [*STATE_MUTATIONS, *PLACEMENT_MUTATIONS, *MESSAGE_MUTATIONS, *HANDOVER_MUTATIONS, *SILENCE_MUTATIONS, *SOCKET_MUTATIONS]
-TITLES = [*(title for title, *_ in FAULTS), *monkey.FAULTS]
+TITLES = [*(title for title, *_ in FAULTS), *monkey.FAULTS, *(title for title, *_ in ITEM_MUTATIONS)]
+OPTIONS = {title: option for option, faults in (("--sockets", SOCKET_MUTATIONS), ("--items", ITEM_MUTATIONS)) for title, *_ in faults}
 BEYOND_REACH = {"a request that ends changes the table without the lock":
                 "a data race, and simulated threads switch only at locks; tests/monkey/planted.py finds it"}
 
@@ -34,7 +35,8 @@ def function_around(text, place):
 def planted_files():
     """The text of each file that has faults, by its path from the root. A function has a copy of its body for each of its faults."""
     variants = collections.defaultdict(str)
-    for number, (_, name, there, planted) in enumerate(FAULTS, 1):
+    for title, name, there, planted in [*FAULTS, *ITEM_MUTATIONS]:
+        number = TITLES.index(title) + 1
         path = os.path.normpath(f"daemon/keys/{name}")
         text = (ROOT / path).read_text()
         head, body = function_around(text, text.index(there))
@@ -77,7 +79,7 @@ def main():
             print(f"{number:3}  {title:65}  not tried: {BEYOND_REACH[title]}")
             continue
         began = time.monotonic()
-        work = ["--sockets"] if any(title == each for each, *_ in SOCKET_MUTATIONS) else []
+        work = [OPTIONS[title]] if title in OPTIONS else []
         played = run([tree / "ringside_simulator", "--count", options.count, "--brief", *work], cwd=ROOT,
                      env={**os.environ, "PLANTED_FAULT": str(number)})
         violation = re.search(r"^seed \d+ violates \w+", played.stdout, re.MULTILINE)
