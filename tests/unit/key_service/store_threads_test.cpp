@@ -98,6 +98,27 @@ struct Member {
     return id && is_stored(*id);
   }
 
+  // Queues a query for the key's server.
+  template <class Run, class Answer = std::invoke_result_t<Run, store::Store&>>
+  std::future<Answer> query(Run work, const std::string& key, QueryKind kind = QueryKind::read) {
+    const auto result = std::make_shared<std::promise<Answer>>();
+    auto future = result->get_future();
+    threads.query([work](store::Store& store) { return std::invoke(work, store); },
+                  [result](Answer answer) { result->set_value(std::move(answer)); }, key, kind);
+    return future;
+  }
+  // Occupies the thread that runs such queries for `lower`, until `gate` is set or destroyed.
+  void block(QueryKind kind, std::promise<void>& gate) {
+    const auto has_begun = std::make_shared<std::atomic<bool>>(false);
+    const auto await_gate = [has_begun, opened = gate.get_future().share()](store::Store&) {
+      *has_begun = true;
+      opened.wait();
+      return store::Answer<void>();
+    };
+    query(await_gate, lower, kind);
+    REQUIRE(wait_until([&] { return has_begun->load(); }));
+  }
+
  private:
   std::mutex mutex_;
   std::multimap<std::uint64_t, Event> events_;
@@ -148,6 +169,62 @@ TEST_CASE_METHOD(Member, "the writer renews the lease while a query keeps the ma
       [](ownership::LeaseArbiter& arbiter) { arbiter.on_gossip(Clock::now(), {.has_joined = true}); });
   REQUIRE(wait_until([&] { return server(0).renewals >= 2; }));
   CHECK(changes(lower));
+}
+
+TEST_CASE_METHOD(Member, "a read query runs on its key's server, even while the maintenance thread is busy") {
+  std::promise<void> gate;  // its destruction ends the query
+  block(QueryKind::background, gate);
+  const auto find_server = [](store::Store& store) { return store.scan_alarms({}, 1); };
+  CHECK(query(find_server, lower).get()->alarms.at(0).key == "1");
+  CHECK(query(find_server, upper).get()->alarms.at(0).key == "2");
+}
+
+TEST_CASE_METHOD(Member, "a read query that fails on a working server fails alone") {
+  std::promise<void> gate;
+  block(QueryKind::read, gate);
+  auto failing =
+      query([](store::Store&) { return store::Answer<void>(store::Failure{"no such table"}); }, lower);
+  auto next = query(&store::Store::status, lower);
+  gate.set_value();
+  CHECK(failing.get().error().text == "no such table");
+  CHECK(next.get().has_value());
+  CHECK(metrics.store_failures.value() == 0);
+}
+
+TEST_CASE_METHOD(Member, "read queries fail while their server is down, and work again afterwards") {
+  std::promise<void> gate;
+  block(QueryKind::read, gate);
+  auto first = query(&store::Store::status, lower), second = query(&store::Store::status, lower);
+  set(1, Mode::fails);
+  gate.set_value();
+  CHECK_FALSE(first.get().has_value());
+  CHECK_FALSE(second.get().has_value());
+  CHECK_THAT(query(&store::Store::status, lower).get().error().text, Catch::Contains("it is down"));
+  CHECK(query(&store::Store::status, upper).get().has_value());
+  set(1, Mode::works);
+  CHECK(wait_until([&] { return query(&store::Store::status, lower).get().has_value(); }));
+}
+
+TEST_CASE_METHOD(Member,
+                 "a full queue of read queries refuses more, and does not delay the loading of rows") {
+  std::promise<void> gate, later_gate;
+  block(QueryKind::read, gate);
+  const auto outlast_share = [](store::Store&) {
+    std::this_thread::sleep_for(limits::store_reads_time);
+    return store::Answer<void>();
+  };
+  const auto await_gate = [opened = later_gate.get_future().share()](store::Store&) {
+    opened.wait();
+    return store::Answer<void>();
+  };
+  auto last = query(outlast_share, lower);
+  for (std::size_t i = 1; i < limits::store_reads; ++i) last = query(await_gate, lower);
+  CHECK_THAT(query(await_gate, lower).get().error().text, Catch::Contains("reads are waiting"));
+  REQUIRE(begin(lower, {1}) == Begun::waits);
+  gate.set_value();
+  CHECK(std::holds_alternative<Runs>(next_event({1})));
+  later_gate.set_value();
+  CHECK(last.get().has_value());
 }
 
 TEST_CASE_METHOD(Member, "a server is down only if it fails its check as well as a read") {
