@@ -30,6 +30,12 @@ std::optional<Fetch> Scan::next() const {
 void Scan::take(Fetched fetched) {
   // A page ends early rather than mix two versions of the items.
   const bool has_changed = std::exchange(version_, fetched.version) != fetched.version;
+  // An empty page can't end, so it starts over. That stops helping once a fetch can't hold the rows to skip.
+  if (has_changed && items_.empty() && remaining_ != read_.range && read_.wants != ItemRead::Wants::count &&
+      skipped_rows_ < limits::item_statement_rows) {
+    remaining_ = read_.range;
+    return;
+  }
   has_more_ = read_.names.empty() ? has_changed && !items_.empty() : fetched.stopped_at.has_value();
 
   Range covered = remaining_;

@@ -129,4 +129,22 @@ TEST_CASE("a page ends early if the items change between two fetches") {
   CHECK(scan.has_more());
 }
 
+TEST_CASE("a page is from one moment, even if its first fetch finds only deleted rows") {
+  Map rows = numbered(9, "deleted");
+  Scan scan({.limit = 2}, Overlay());
+  scan.take(fetch_from(rows, *scan.next()));
+  rows["a"] = rows["z"] = "one commit";
+  complete(scan, rows, 2);
+  CHECK(listed(scan) == List{{"a", "one commit"}, {"z", "one commit"}});
+}
+
+TEST_CASE("a scan gets past many deleted rows even if the items change all the time") {
+  Map rows = numbered(10'000, "deleted");
+  rows["z"] = "last";
+  Scan scan({.limit = 1}, Overlay());
+  for (int version = 1; version < 20 && scan.next(); ++version)
+    scan.take(fetch_from(rows, *scan.next(), version, limits::item_statement_rows));
+  CHECK(listed(scan) == List{{"z", "last"}});
+}
+
 }  // namespace ringside::items::scan_test
