@@ -32,6 +32,7 @@ struct Collection {
                       .row = {.version = row.version.next(rng), .value = nullptr, .expires = now},
                       .was = row.version,
                       .had = row.parts};
+    write.row.generation = row.generation;
     boost::intrusive_ptr<Items> part(new Items);
     part->unstored.push_back(std::make_shared<Items::Commit>(Items::Commit{write.row.version, changes}));
     write.row.parts.set(ItemsPtr(part));
@@ -134,18 +135,27 @@ TEST_CASE("a large range is hidden at once, and removing its rows spares newer i
   SECTION("by the periodic cleanup") {
     for (int step = 0; step < 10; ++step) items.sweep(now);
   }
-  SECTION("by a backup and its restore") {
-    const test::StorePlace backup("file");
-    items.store.reset();
-    const auto own = test::store_options(items.place.where()), copy = test::store_options(backup.where());
-    test::open_store(backup.where());
-    REQUIRE(store::copy(own, copy, true, {}).has_value());
-    REQUIRE(store::copy(copy, own, true, {}).has_value());
-    items.store = test::open_store(items.place.where());
-  }
   CHECK(items.rows("ringside_items") == 3);
   CHECK(items.rows("ringside_deleted_ranges") == 0);
   items.check_all();
+}
+
+TEST_CASE("a copy of a store leaves out deleted items, and a later tombstone hides the copied ones") {
+  const std::string engine = GENERATE(from_range(test::engines()));
+  Collection source(engine), target(engine == "file" ? test::engines().back() : "file");
+  source.change(numbered(2 * limits::item_commit_deletes + 200));
+  source.change({Range{.end = "m11100"}, put_of("m11050", "new")});
+  target.store.reset();
+  REQUIRE(store::copy(test::store_options(source.place.where()), test::store_options(target.place.where()),
+                      false, {})
+              .has_value());
+  target.store = test::open_store(target.place.where());
+  target.model = source.model;
+  CHECK(target.rows("ringside_items") == target.model.size());
+  target.check_all();
+  target.change({Range()});
+  CHECK(target.rows("ringside_deleted_ranges") == 1);
+  target.check_all();
 }
 
 TEST_CASE("a fetch of large items is limited by their size") {
