@@ -253,7 +253,8 @@ ITEM_MUTATIONS = [
     ("a turn misses the items of commits in flight", "../items/calls.cpp", "overlay.add(commit->changes);", "static_cast<void>(commit);"),
     ("a turn misses the items of its own calls", "../items/calls.cpp", "if (turn.change) overlay.add(", "if (false) overlay.add("),
     ("a turn reads items that are newer than its value", "../items/calls.cpp", "!turn_items_->builds_on(*fetched.version)", "false"),
-    ("a commit ignores that the items it has read have changed", "../items/model/items.cpp", "      return false;", "      break;"),
+    ("a commit ignores that the items it has read have changed", "../items/model/items.cpp", "if (before && !before->follows_from(",
+     "if (false && !before->follows_from("),
     ("a change from outside does not wait for the turn", "../items/calls.cpp", ".takes_turn = true", ".takes_turn = false"),
     ("a confirmed write drops the items of later commits", "../items/model/items.cpp", "rest->unstored.assign(later, unstored.end());", ""),
     ("a deleted range spares the items that were just put", "../items/model/items.cpp",
@@ -264,8 +265,10 @@ ITEM_MUTATIONS = [
      "Bytes{step.end}, INT64_MAX};"),
     ("an erasure does not wait for the purge", "../worker/state/state_call.cpp", "return tables->needs_purge &&", "return false &&"),
     ("a job from another key leaves its steps behind", "../steps/model/steps.cpp", "commit.request.is_delivery &&", "false &&"),
-    ("recording a step deletes the job's earlier ones", "../steps/model/steps.cpp", "++after->counts[step.job];",
-     "++after->counts[step.job];\nafter->unstored.push_back({draft.version, draft.now, {step.job, {}, nullptr}});"),
+    ("recording a step deletes the job's earlier ones", "../steps/model/steps.cpp", "Steps::Usage& used =",
+     "after->unstored.push_back({draft.version, draft.now, {step.job, {}, nullptr}});\nSteps::Usage& used ="),
+    ("a turn conflicts with the items of its own nested call", "../items/model/items.cpp", "callers_after(*after, *draft.commit);", "{};"),
+    ("a change to items forgets its Idempotency-Key", "../items/calls.cpp", "if (earlier_record_) return std::nullopt;", ""),
 ]
 
 

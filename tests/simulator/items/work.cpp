@@ -100,7 +100,7 @@ class ItemWork final : public FeatureWork {
         limits::item_commit_deletes + 100 + (rng_.chance(1, 10) ? limits::item_statement_rows : 0);
     Collection& collection = add_collection(key, pause, rng_.chance(1, 2) ? bulk : 0);
     repeat(collection, 12,
-           [this, &collection] { return rng_.chance(1, 6) ? erase(collection) : send_batch(collection); });
+           [this, &collection] { return rng_.chance(1, 6) ? erase(collection) : rng_.chance(1, 5) ? nest_turns(collection) : send_batch(collection); });
     repeat(collection, 20, [this, &collection] { return read_outside(collection); });
   }
 
@@ -134,6 +134,7 @@ class ItemWork final : public FeatureWork {
   // A GET is run again after a conflict, but only a few times, and it can have a conflict at each new owner.
   const Call& route(const Operation& operation) {
     Call& call = clients_.route(operation);
+    if (call.response.is_success()) served_.insert(operation.id);
     call.may_fail = operation.kind == Operation::Kind::get &&
                     call.response.field("ringside-error") == "state_changed" &&
                     history_.has_move(call.span) && runs_of(operation.id) > 2;
@@ -158,7 +159,6 @@ class ItemWork final : public FeatureWork {
                         .further_calls = handle_turn};
     const Call& call =
         route(history_.add({is_get ? Operation::Kind::get : Operation::Kind::post, collection.key, script}));
-    if (call.response.is_success()) served_.insert(call.operation);
     if (!writes && !call.response.is_success() && !call.may_fail && !history_.has_failure(call.span))
       clients_.report("request_failed", call.key, call.request + " was not run again after a conflict");
     return true;
@@ -232,18 +232,48 @@ class ItemWork final : public FeatureWork {
 
   // --- calls from outside turns
 
-  // These two return false if the result is unknown, because a later batch could then overtake this one.
-  bool send_batch(Collection& collection) {
+  const ItemChanges& add_batch(Collection& collection, std::size_t bulk) {
     const std::string number = std::to_string(collection.batches.size() + 1);
-    const bool uses_effects = !collection.has_turns && rng_.chance(1, 4);
-    ItemChanges changes = draw_item_changes(rng_, "batch" + number, uses_effects ? 0 : collection.bulk);
+    ItemChanges changes = draw_item_changes(rng_, "batch" + number, bulk);
     if (collection.has_turns) changes.push_back({ItemChange::Kind::put, reserved_item, number});
-    collection.batches.push_back(changes);
-    if (!uses_effects)
-      return settle(collection, clients_.call({collection.key}, call_for(collection.key, changes)));
-    Script script{.writes = Script::Writes::nothing};
-    for (const ItemChange& change : changes) script.effects += "," + change.as_effect();
-    return settle(collection, clients_.route(history_.add({Operation::Kind::post, collection.key, script})));
+    return collection.batches.emplace_back(std::move(changes));
+  }
+
+  // The next three return false if the result is unknown, because a later batch could then overtake this one.
+  bool send_batch(Collection& collection) {
+    HttpMessage request = call_for(collection.key, add_batch(collection, collection.bulk));
+    if (rng_.chance(1, 2)) return settle(collection, clients_.call({collection.key}, request));
+    request.fields["idempotency-key"] = std::to_string(history_.calls.size());
+    return settle(collection, clients_.insist({collection.key}, request));
+  }
+
+  // Makes two batches with turns that write no value. A handler calls its own key, whose handler makes the first.
+  // The outer one must then see that batch, and still be able to make the second.
+  bool nest_turns(Collection& collection) {
+    const auto reads = [this, &collection](Handler& handler) {
+      const ItemRead read = draw_item_read(rng_);
+      const Call& call = handler.call({collection.key}, {"GET", read.target(collection.key)});
+      if (call.has_failed()) return false;
+      if (!read.is_answered_by(call.response, states_since(collection, 0, collection.confirmed).front()))
+        note_misread(history_.run(handler.run()), call);
+      return true;
+    };
+    const auto add_effects = [this, &collection](Handler& handler) {
+      for (const ItemChange& change : add_batch(collection, 0)) handler.add_effect(change.as_effect());
+      return true;
+    };
+    const auto handle_outer = [=, this, &collection](Handler& handler) {
+      if (!reads(handler)) return false;
+      const Id inner = history_.add({.kind = Operation::Kind::post, .key = collection.key,
+                                     .script = {.writes = Script::Writes::nothing, .further_calls = add_effects},
+                                     .parent = handler.run(), .has_turn = false}).id;
+      const std::string target = "/v1/route/" + collection.key + "/" + std::to_string(inner);
+      if (!handler.call({collection.key, inner}, {"POST", target}).response.is_success()) return false;
+      ++collection.confirmed;
+      return reads(handler) && add_effects(handler);
+    };
+    const Call& call = route(history_.add({Operation::Kind::post, collection.key, {.writes = Script::Writes::nothing, .further_calls = handle_outer}}));
+    return call.response.is_success() && settle(collection, call);
   }
 
   bool erase(Collection& collection) {

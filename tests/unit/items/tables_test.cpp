@@ -81,7 +81,7 @@ TEST_CASE("the store's items follow random changes, while their tombstones are p
     CAPTURE(round);
     Changes changes = random_changes(items.rng, 30);
     // The ranges of a commit share its budget of rows, so these empty ones make the others leave tombstones.
-    for (int i = round % 4 == 3 ? 300 : 0; i > 0; --i)
+    for (int i = round % 4 == 3 ? 100 : 0; i > 0; --i)
       changes.emplace_back(Range::of_prefix(std::to_string(1000 + i)));
     items.change(changes);
     has_had_tombstones = has_had_tombstones || items.rows("ringside_deleted_ranges") > 0;

@@ -206,7 +206,7 @@ TEST_CASE_METHOD(Member, "read queries fail while their server is down, and work
 }
 
 TEST_CASE_METHOD(Member,
-                 "a full queue of read queries refuses more, and does not delay the loading of rows") {
+                 "a key's backlog of read queries is bounded, and delays neither other keys nor rows") {
   std::promise<void> gate, later_gate;
   block(QueryKind::read, gate);
   const auto outlast_share = [](store::Store&) {
@@ -218,10 +218,12 @@ TEST_CASE_METHOD(Member,
     return store::Answer<void>();
   };
   auto last = query(outlast_share, lower);
-  for (std::size_t i = 1; i < limits::store_reads; ++i) last = query(await_gate, lower);
+  for (std::size_t i = 1; i < limits::store_reads_per_key; ++i) last = query(await_gate, lower);
   CHECK_THAT(query(await_gate, lower).get().error().text, Catch::Contains("reads are waiting"));
+  auto of_other_key = query(&store::Store::status, key_in_half(false, "other"));
   REQUIRE(begin(lower, {1}) == Begun::waits);
   gate.set_value();
+  CHECK(of_other_key.get().has_value());
   CHECK(std::holds_alternative<Runs>(next_event({1})));
   later_gate.set_value();
   CHECK(last.get().has_value());

@@ -64,8 +64,8 @@ TEST_CASE("a step's result is found by its key, job and name, and the last one c
   owner.record(job, "pay", "third");
   owner.flush();
   CHECK(owner.result(job, "pay") == "third a/b");
-  CHECK(owner.stored_parts().get<Steps>()->counts ==
-        std::map<RepeatId, std::size_t>{{job, 2}, {other_job, 1}});
+  const Steps::Usage used = owner.stored_parts().get<Steps>()->counts.at(job);
+  CHECK((used.steps == 2 && used.bytes == 7));
 }
 
 TEST_CASE("the commit that completes a job deletes its steps, and no others") {
@@ -129,14 +129,15 @@ TEST_CASE("the periodic cleanup deletes the steps of a job whose message is gone
   }
 }
 
-TEST_CASE("a job has room for a limited number of steps") {
+TEST_CASE("a job's steps are limited in number and in size") {
   boost::intrusive_ptr<Steps> part(new Steps);
-  part->counts = {{job, limits::job_steps}, {other_job, limits::job_steps - 1}};
+  part->counts = {{job, {limits::job_steps, 0}}, {other_job, {limits::job_steps - 1, limits::job_step_bytes - 1}}};
   keys::Parts parts;
-  CHECK(has_room(parts, job));
+  CHECK(has_room(parts, {job, "a", keys::Value::make("")}));
   parts.set(StepsPtr(part));
-  CHECK_FALSE(has_room(parts, job));
-  CHECK(has_room(parts, other_job));
+  CHECK_FALSE(has_room(parts, {job, "a", keys::Value::make("")}));
+  CHECK(has_room(parts, {other_job, "a", keys::Value::make("1")}));
+  CHECK_FALSE(has_room(parts, {other_job, "a", keys::Value::make("12")}));
 }
 
 TEST_CASE("a store gets the table of steps, and is refused if it has lost it") {
