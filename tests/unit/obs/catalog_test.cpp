@@ -108,7 +108,7 @@ const std::vector<Counter WorkerMetrics::*> worker_counters = {&WorkerMetrics::r
                                                                &WorkerMetrics::messages_dead,
                                                                &WorkerMetrics::stream_appends,
                                                                &WorkerMetrics::stream_appended_bytes,
-                                                               &WorkerMetrics::stream_readers_slow,
+                                                               &WorkerMetrics::item_changes, &WorkerMetrics::item_reads, &WorkerMetrics::steps, &WorkerMetrics::stream_readers_slow,
                                                                &WorkerMetrics::sockets_refused,
                                                                &WorkerMetrics::socket_messages_in,
                                                                &WorkerMetrics::socket_messages_out,

@@ -6,7 +6,14 @@
 namespace stages_rig {
 
 struct Owner : Rig {
-  Owner() : Rig(with_store) {}
+  // The rig runs no SQL, so an erasure must not wait for a feature to purge its rows. The simulator covers that.
+  Owner() : Rig(with_store) {
+    static const worker::Declarations without_purges = [all = *context.declarations]() mutable {
+      std::erase_if(all.tables, [](const store::PartTables* each) { return each->needs_purge; });
+      return all;
+    }();
+    context.declarations = &without_purges;
+  }
 
   // A call that `b` has forwarded in this slot.
   Caller& call(std::uint64_t slot, bool is_repeat, Ask ask) {
