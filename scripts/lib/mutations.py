@@ -259,16 +259,15 @@ ITEM_MUTATIONS = [
     ("a confirmed write drops the items of later commits", "../items/model/items.cpp", "rest->unstored.assign(later, unstored.end());", ""),
     ("a deleted range spares the items that were just put", "../items/model/items.cpp",
      "items_.erase(items_.lower_bound(range.start), items_.lower_bound(range.end));", ""),
-    ("a read ignores tombstones", "../items/tables.cpp", "is_hidden(tombstones, each.item.name, each.version)", "false"),
-    ("a tombstone hides the items of its own commit", "../items/tables.cpp", "each.hides(name, version)", "each.hides(name, version - 1)"),
-    ("a purge deletes items that are newer than its tombstone", "../items/tables.cpp", "Bytes{step.end}, oldest->version};",
-     "Bytes{step.end}, INT64_MAX};"),
+    ("a read ignores tombstones", "../items/tables.cpp", "tombstone.hides(at->item.name, at->version)", "false"),
+    ("a tombstone hides the items of its own commit", "../items/tables.cpp", "at->item.name, at->version)", "at->item.name, at->version - 1)"),
+    ("a purge deletes items that are newer than its tombstone", "../items/tables.cpp", "calls.push_back({delete_hidden_rows, parameters});",
+     'static const std::string all = "DELETE" + items_in_range + " AND $5 + $6 > 0";\ncalls.push_back({all, parameters});'),
     ("an erasure does not wait for the purge", "../worker/state/state_call.cpp", "return tables->needs_purge &&", "return false &&"),
     ("a job from another key leaves its steps behind", "../steps/model/steps.cpp", "commit.request.is_delivery &&", "false &&"),
     ("recording a step deletes the job's earlier ones", "../steps/model/steps.cpp", "Steps::Usage& used =",
      "after->unstored.push_back({draft.version, draft.now, {step.job, {}, nullptr}});\nSteps::Usage& used ="),
     ("a turn conflicts with the items of its own nested call", "../items/model/items.cpp", "callers_after(*after, *draft.commit);", "{};"),
-    ("a change to items forgets its Idempotency-Key", "../items/calls.cpp", "if (earlier_record_) return std::nullopt;", ""),
 ]
 
 

@@ -99,8 +99,11 @@ class ItemWork final : public FeatureWork {
     const std::size_t bulk =
         limits::item_commit_deletes + 100 + (rng_.chance(1, 10) ? limits::item_statement_rows : 0);
     Collection& collection = add_collection(key, pause, rng_.chance(1, 2) ? bulk : 0);
-    repeat(collection, 12,
-           [this, &collection] { return rng_.chance(1, 6) ? erase(collection) : rng_.chance(1, 5) ? nest_turns(collection) : send_batch(collection); });
+    repeat(collection, 12, [this, &collection] {
+      return rng_.chance(1, 6)   ? erase(collection)
+             : rng_.chance(1, 5) ? nest_turns(collection)
+                                 : send_batch(collection);
+    });
     repeat(collection, 20, [this, &collection] { return read_outside(collection); });
   }
 
@@ -264,15 +267,22 @@ class ItemWork final : public FeatureWork {
     };
     const auto handle_outer = [=, this, &collection](Handler& handler) {
       if (!reads(handler)) return false;
-      const Id inner = history_.add({.kind = Operation::Kind::post, .key = collection.key,
-                                     .script = {.writes = Script::Writes::nothing, .further_calls = add_effects},
-                                     .parent = handler.run(), .has_turn = false}).id;
+      const Id inner = history_
+                           .add({.kind = Operation::Kind::post,
+                                 .key = collection.key,
+                                 .script = {.writes = Script::Writes::nothing, .further_calls = add_effects},
+                                 .parent = handler.run(),
+                                 .has_turn = false})
+                           .id;
       const std::string target = "/v1/route/" + collection.key + "/" + std::to_string(inner);
       if (!handler.call({collection.key, inner}, {"POST", target}).response.is_success()) return false;
       ++collection.confirmed;
       return reads(handler) && add_effects(handler);
     };
-    const Call& call = route(history_.add({Operation::Kind::post, collection.key, {.writes = Script::Writes::nothing, .further_calls = handle_outer}}));
+    const Call& call =
+        route(history_.add({Operation::Kind::post,
+                            collection.key,
+                            {.writes = Script::Writes::nothing, .further_calls = handle_outer}}));
     return call.response.is_success() && settle(collection, call);
   }
 

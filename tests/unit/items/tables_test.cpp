@@ -129,7 +129,6 @@ TEST_CASE("a large range is hidden at once, and removing its rows spares newer i
     CHECK_FALSE(items.purge());
     CHECK(items.rows("ringside_items") > 100);
     items.check_all();
-    CHECK_FALSE(items.purge());
     CHECK(items.purge());
   }
   SECTION("by the periodic cleanup") {

@@ -131,7 +131,8 @@ TEST_CASE("the periodic cleanup deletes the steps of a job whose message is gone
 
 TEST_CASE("a job's steps are limited in number and in size") {
   boost::intrusive_ptr<Steps> part(new Steps);
-  part->counts = {{job, {limits::job_steps, 0}}, {other_job, {limits::job_steps - 1, limits::job_step_bytes - 1}}};
+  part->counts = {{job, {limits::job_steps, 0}},
+                  {other_job, {limits::job_steps - 1, limits::job_step_bytes - 1}}};
   keys::Parts parts;
   CHECK(has_room(parts, {job, "a", keys::Value::make("")}));
   parts.set(StepsPtr(part));
