@@ -579,6 +579,37 @@ paths:
         "404": {$ref: "#/components/responses/problem"}
         "503": {$ref: "#/components/responses/problem_later"}
 
+  /v1/steps/{key}/{id}:
+    parameters:
+      - {$ref: "#/components/parameters/key_path"}
+      - {name: id, in: path, required: true, description: The id of a job that this key handles, schema: {type: string}}
+      - {$ref: "#/components/parameters/timeout"}
+    get:
+      tags: [steps]
+      summary: List the steps that a job has recorded
+      description: The steps are in the order in which they were recorded. A job that has succeeded has none.
+      responses:
+        "200":
+          description: The steps, without their results
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [steps]
+                properties:
+                  steps:
+                    type: array
+                    items:
+                      type: object
+                      required: [name, bytes, recorded]
+                      properties:
+                        name: {type: string}
+                        bytes: {type: integer, description: The size of the result}
+                        recorded: {type: string, format: date-time}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+
   /v1/steps/{key}/{id}/{name}:
     parameters:
       - {$ref: "#/components/parameters/key_path"}

@@ -77,10 +77,10 @@ bool is_nested_too_deeply(std::string_view json) {
   return depth > limits::item_json_depth;
 }
 
-// Other control characters would take six bytes each in JSON.
+// Other control characters take six bytes each in JSON, so with many of them a page would grow several times over.
 bool is_plain_text(std::string_view content) {
   const auto is_control = [](unsigned char c) { return c < ' ' && c != '\t' && c != '\n' && c != '\r'; };
-  return is_utf8(content) && std::ranges::none_of(content, is_control);
+  return is_utf8(content) && std::ranges::count_if(content, is_control) <= std::ssize(content) / 10;
 }
 
 Result<ItemChange, Problem> make_put(std::string name, std::string_view content, std::string_view type) {

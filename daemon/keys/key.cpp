@@ -441,7 +441,10 @@ void Key::take(const Row& found, std::int64_t valid_for_ownership, WallTime now,
     responses = std::make_unique<ResponseIds>(found.version);
     activity->repeats.record_foreign_change(activity->queue.waiting);
   }
+  const Parts cached = row.version == found.version ? row.parts : Parts();
   row = found;
+  for (const auto& [type, part] : cached.entries())
+    if (part->survives_reload()) row.parts.set(type, part);
   set_stored_version(found.version, now);
   ownership = valid_for_ownership;
   known = true;

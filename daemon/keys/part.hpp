@@ -35,6 +35,9 @@ class Part : public boost::intrusive_ref_counter<Part> {
   // Called when the store has confirmed the row's `version`, whose parts are `stored`. Returns the part to
   // keep in memory from now on, which may be this one, or null.
   [[nodiscard]] virtual PartPtr trimmed(const Parts& /*stored*/, Version /*version*/) const { return this; }
+  // Whether to keep this object if the row is read again and has the same version, because it knows something
+  // that the store doesn't.
+  [[nodiscard]] virtual bool survives_reload() const { return false; }
   // When the last of the part's data expires.
   [[nodiscard]] virtual WallTime lasts_until() const { return WallTime::max(); }
   // How many requests the part has yet to deliver. A call that erases the key reports how many it has

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "daemon/base/text.hpp"
+#include "daemon/json/text.hpp"
 #include "daemon/steps/tables.hpp"
 
 namespace ringside::steps {
@@ -10,10 +11,11 @@ namespace {
 
 using api::Code;
 
-// Returns the step without a result.
+// Returns the step without a result. Its name is empty if the target ends with the job.
 Result<Step, api::Problem> step_in(std::string_view key, std::string_view target) {
   std::string_view path = take_until(target, '?').substr(steps_path.size() + 1);
   take_until(path, '/');  // the key
+  const bool names_step = path.find('/') != path.npos;
   const auto job = keys::parse_repeat_id(take_until(path, '/'));
   auto name = http::percent_decode(path);
   if (!job || !*job || !target.empty())
@@ -22,7 +24,7 @@ Result<Step, api::Problem> step_in(std::string_view key, std::string_view target
         .detail = job && *job ? "a step takes no parameters"
                               : "the id in /v1/steps/{key}/{id}/{name} must be 32 hex digits",
         .remedy = "Use the job's Ringside-Message-Id as the id. Other requests can't have steps."};
-  if (!name || name->empty() || name->size() > limits::step_name_bytes)
+  if (!name || (names_step && name->empty()) || name->size() > limits::step_name_bytes)
     return api::Problem{Code::bad_request, "a step's name must be percent-encoded, and have 1 to " +
                                                std::to_string(limits::step_name_bytes) + " bytes"};
   if (store::key_text(key).size() + name->size() > limits::state_key_bytes)  // both are in one index entry
@@ -42,9 +44,25 @@ void StepCall::start(const worker::IncomingRequest& call, bool end) {
   auto step = step_in(call.key, call.http().target);
   if (!step) return refuse(std::move(step).error());
   step_ = std::move(*step);
-  if (call.is_read()) return look_up();
+  if (call.is_read()) return step_.name.empty() ? list() : look_up();
+  if (step_.name.empty())
+    return refuse({Code::bad_request, "a step needs a name; use /v1/steps/{key}/{id}/{name}"});
   awaits_body_ = true;
   if (end) send_end({});
+}
+
+void StepCall::list() {
+  const auto on_steps = [this](const std::vector<ListedStep>& steps) {
+    std::string entries;
+    for (const ListedStep& each : steps)
+      entries += std::string(entries.empty() ? "" : ",") + "{\"name\":" + json::quoted(each.name) +
+                 ",\"bytes\":" + std::to_string(each.bytes) + ",\"recorded\":\"" + rfc3339(each.recorded) +
+                 "\"}";
+    reply_text(200, "{\"steps\":[" + entries + "]}\n");
+  };
+  query_.run(
+      request().key,
+      [key = request().key, job = step_.job](store::Sql& db) { return list_steps(db, key, job); }, on_steps);
 }
 
 void StepCall::look_up() {

@@ -1,4 +1,4 @@
-// Serves /v1/steps/{key}/{id}/{name}, by which a job's handler records and looks up the results of its steps.
+// Serves /v1/steps/{key}/{id}/{name}, by which a job's handler records and looks up the results of its steps. A GET without a name lists the steps, which shows how far a job has got.
 //
 // A PUT is committed on its own, because it must survive when the job's attempt fails. It only responds once the
 // result is in the store, so a GET needs nothing but the store. An attempt that has timed out can't record any more, because it could overwrite a result on which its successor has built.
@@ -21,6 +21,7 @@ class StepCall final : public worker::KeyCall {
   void send_end(const http::Trailers&) override;
   void cancel() override;
 
+  void list();
   void look_up();
   void record();
   [[nodiscard]] std::optional<api::Problem> refusal_of(const keys::StateSnapshot&) const;

@@ -1,5 +1,6 @@
 #include "daemon/steps/tables.hpp"
 
+#include <algorithm>
 #include <deque>
 
 #include "daemon/messages/tables.hpp"
@@ -128,6 +129,19 @@ store::Answer<keys::ValuePtr> read_result(store::Sql& db, std::string_view key, 
       [&](const store::ResultRow& row) { result = keys::Value::make(row.text(0), row.text(1)); });
   if (!done) return std::move(done).error();
   return result;
+}
+
+store::Answer<std::vector<ListedStep>> list_steps(store::Sql& db, std::string_view key, keys::RepeatId job) {
+  static const std::string sql =
+      "SELECT name, CAST(length(result) AS bigint), expires" + of_job + " ORDER BY name";
+  std::vector<ListedStep> steps;
+  auto done = db.select(
+      sql, {store::key_text(key), ring::slice_of(key), to_string(job)}, [&](const store::ResultRow& row) {
+        steps.push_back({std::string(row.text(0)), row.number(1), row.time(2) + keys::tombstone_time});
+      });
+  if (!done) return std::move(done).error();
+  std::ranges::stable_sort(steps, {}, &ListedStep::recorded);
+  return steps;
 }
 
 }  // namespace ringside::steps

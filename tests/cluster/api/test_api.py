@@ -84,7 +84,8 @@ class Api(DocumentSteps, SharedClusterTest):
                 without = {"/v1/keyring": 409, "/v1/drained": 409, "/v1/state": 404, "/v1/alarms": 404, "/v1/messages": 404,
                            "/v1/messages/user%3A42/rent": 404, "/v1/pauses": 404, "/v1/sockets": 404, "/v1/sockets/user%3A42": 404,
                            "/v1/state/user%3A42": 404, "/v1/streams": 404, "/v1/stream/user%3A42": 404, "/v1/stream/user%3A42/b": 404,
-                           "/v1/items/user%3A42": 404, "/v1/items/user%3A42/b": 404, "/v1/steps/user%3A42/rent/b": 404}
+                           "/v1/items/user%3A42": 404, "/v1/items/user%3A42/b": 404, "/v1/steps/user%3A42/rent": 404,
+                           "/v1/steps/user%3A42/rent/b": 404}
                 self.assertIn(answer.status, (without[path],) if path in without else (200, 204), answer.body)
                 content = response.get("content", {}).get("application/json")
                 if content:

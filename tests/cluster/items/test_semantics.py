@@ -181,12 +181,13 @@ class Turns(ItemSteps):
         self.assertEqual(call(turn.request.host, "POST", route(items.key), **turn.request.chain).status, 200)
         self.assertEqual((turn.items.names(), turn.end(put("outer")).status, items.names()), (["a", "nested"], 200, ["a", "nested", "outer"]))
 
-    def test_a_turn_that_erases_its_key_sees_no_items_and_can_add_new_ones(self):
-        items = self.new_items(["a"])
-        turn = OpenTurn(self, items.key)
-        self.assertEqual(turn.items.names(), ["a"])
-        self.assertLess(call(turn.request.host, "POST", f"/v1/state/{items.key}?erase=true", **turn.request.chain).status, 300)
-        self.assertEqual((turn.items.names(), turn.end(put("new")).status, items.names()), ([], 200, ["new"]))
+    def test_a_turn_that_erases_its_key_sees_no_items_and_cannot_put_any(self):
+        for effects, expected in ([], (200, None)), ([put("new")], (409, "state_changed")):
+            items = self.new_items(["a"])
+            turn = OpenTurn(self, items.key)
+            self.assertEqual(turn.items.names(), ["a"])
+            self.assertLess(call(turn.request.host, "POST", f"/v1/state/{items.key}?erase=true", **turn.request.chain).status, 300)
+            self.assertEqual((turn.items.names(), outcome(turn.end(*effects)), self.rows(items.key)), ([], expected, (0, 0)))
 
     def test_a_retry_with_an_idempotency_key_does_not_undo_a_later_change(self):
         items = self.new_items()

@@ -65,6 +65,15 @@ class Records(Jobs):
         self.assertEqual((step(job, "empty").status, step(job, "empty").body), (200, b""))
         self.assertEqual(sum(metric(host, "ringside_steps_total") for host in (self.a, self.b)), steps + 4)
 
+    def test_the_steps_of_a_job_are_listed_in_the_order_in_which_they_were_recorded(self):
+        hold, message = self.hold_job(key := self.key())
+        self.record(hold.arrived(), "then", b"four")
+        listed = call(self.b, "GET", f"/v1/steps/{key}/{message}").json()["steps"]
+        self.assertEqual([(each["name"], each["bytes"]) for each in listed], [("first", 1), ("then", 4)])
+        self.assertEqual(outcome(call(self.a, "PUT", f"/v1/steps/{key}/{message}", b"1")), (400, "bad_request"))
+        hold.release()
+        self.wait(lambda: call(self.a, "GET", f"/v1/steps/{key}/{message}").json() == {"steps": []}, "the job has succeeded")
+
     def test_a_step_does_not_commit_the_rest_of_its_turn_or_conflict_with_it(self):
         hold, _ = self.hold_job(key := self.key())
         self.assertEqual(hold.arrived().state("PUT", b"new").status, 202)

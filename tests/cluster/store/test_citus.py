@@ -2,6 +2,7 @@
 test_servers.py tests the code for several servers without Citus."""
 import concurrent.futures
 import contextlib
+import os
 import signal
 import subprocess
 import time
@@ -154,7 +155,18 @@ class Distribution(OnCitus):
         self.wait_servers(1 + len(self.database.workers))
         self.assertEqual(self.post("k").body, b"1")
         daemon = self.cluster.hosts[-1].daemon
-        daemon.kill(signal.SIGSTOP)
+
+        def is_stopped_without_locks():
+            """A member that is stopped in the middle of a transaction, such as its first sweep, would block `state renew`."""
+            daemon.kill(signal.SIGSTOP)
+            os.waitid(os.P_PID, daemon.pid, os.WSTOPPED)
+            locks = "SELECT count(*) FROM pg_locks JOIN pg_class ON oid = relation WHERE relname LIKE 'ringside%'"
+            is_idle = all(node.sql(locks) == "0" for node in self.database.nodes)
+            if not is_idle:
+                daemon.kill(signal.SIGCONT)
+            return is_idle
+
+        wait_until(is_stopped_without_locks, WAIT_SECONDS, "the member is stopped between two transactions")
         code, _, said = run("state", "renew", self.database.store(), timeout=WAIT_SECONDS)
         self.assertEqual(code, 0, said)
         self.database.sql("DELETE FROM ringside_state")
