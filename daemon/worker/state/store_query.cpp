@@ -1,7 +1,5 @@
 #include "daemon/worker/state/store_query.hpp"
 
-#include <boost/asio/post.hpp>
-
 namespace ringside::worker {
 
 void StoreQuery::start(std::string_view key, keys::QueryKind kind,
@@ -14,8 +12,9 @@ void StoreQuery::start(std::string_view key, keys::QueryKind kind,
       [read_store = std::move(read_store), value, weak](store::Store& store) {
         return weak.expired() ? store::Answer<void>() : read_store(store, *value);
       },
-      [this, on_value = std::move(on_value), value, weak, &io = context_.io](store::Answer<void> result) {
-        boost::asio::post(io, [this, on_value, value, weak, outcome = std::move(result)] {
+      [this, on_value = std::move(on_value), value, weak,
+       &batch = context_.batch](store::Answer<void> result) {
+        batch.post([this, on_value, value, weak, outcome = std::move(result)] {
           if (weak.expired()) return;
           if (outcome) return on_value(*value);
           const store::Failure& failure = outcome.error();
