@@ -12,7 +12,7 @@ import pytest
 from keyed import WAIT_SECONDS, state
 from store.several_servers import SeveralServers
 from stores import TABLES, drop_tables, slice_of
-from support import metric, run
+from support import metric, run, wait_until
 from citus import MISSING, Citus, installation
 from postgres import Postgres
 
