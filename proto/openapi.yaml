@@ -333,6 +333,10 @@ paths:
 
         Any other read is served from the store by the member that receives it. It takes no turn, and sees every change
         that has been confirmed.
+
+
+        A read gets 503 `overloaded` if 1,024 reads of its key are queued, or if it is large and the member already holds
+        256 MiB of unsent responses.
       responses:
         "200":
           description: The content, with the media type it was stored with
@@ -348,7 +352,8 @@ paths:
       summary: Create or replace an item
       description: >-
         The body is the content, of at most 1 MiB, and Content-Type is its media type (application/octet-stream by
-        default). Items have no versions, so If-Match and If-None-Match get 400.
+        default). Items have no versions, so If-Match and If-None-Match get 400. So do a Content-Encoding, and JSON that
+        is nested more than 200 levels deep.
 
 
         With the Ringside-Call-Chain of a running request for the same key, the change joins that request's turn. A
@@ -390,7 +395,7 @@ paths:
 
 
         Outside a turn, each page is a consistent snapshot, but changes may be committed between two pages, or during
-        a count of thousands of items.
+        a count of more than 4,000 items.
       parameters:
         - &item_prefix {name: prefix, in: query, schema: {type: string}, description: only names that begin with this}
         - &item_start {name: start, in: query, schema: {type: string}, description: the lower bound of the names (inclusive)}
@@ -2414,14 +2419,14 @@ components:
             properties:
               name: {$ref: "#/components/schemas/ItemName"}
               type: {type: string, description: its media type}
-              json: {nullable: true, description: "the content, embedded verbatim, if its type is JSON and it is valid JSON"}
-              text: {type: string, description: "the content, if its type is text/* and it is valid UTF-8"}
+              json: {nullable: true, description: "the content, embedded verbatim, if its type is JSON and it is valid JSON with no number beyond the range of a double"}
+              text: {type: string, description: "the content, if its type is text/* and it is valid UTF-8 with at most 10% control characters other than tab, CR and LF"}
               base64: {type: string, format: byte, description: any other content}
               bytes: {type: integer, minimum: 0, description: "the size of the content, with names_only"}
         next:
           type: string
           nullable: true
-          description: "Links to the next page, or is null on the last one. A page with a link may be short, but is never empty. A read by name has no such field"
+          description: "Links to the next page, or is null on the last one. A page with a link may be short, but is never empty. The link drops the start (or with reverse, the end) that its `after` makes redundant. A read by name has no such field"
           example: "/v1/items/board?prefix=shape%2F&after=shape%2F17"
     ItemCount:
       type: object

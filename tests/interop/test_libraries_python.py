@@ -45,6 +45,30 @@ class ItemRules:
         self.assertEqual(self.in_turn(lambda turn: turn.items.list()), sorted(items.items()))
         self.assertEqual(self.in_turn(lambda turn: list(turn.items.get_many(["text", "other", "bytes", "text"]).items())), [("text", "a"), ("bytes", b"\0\xff")])
 
+    def test_a_bound_that_is_none_deletes_nothing(self):
+        def change(turn):
+            turn.items.put("a/1", 1)
+            for bounds in ({"prefix": "a/", "end": None}, {"prefix": "a/", "start": None}, {"prefix": None, "end": "b"}):
+                self.assertRaisesRegex(ValueError, "is None", turn.items.delete_range, **bounds)
+            return turn.items.names(end=None)
+
+        self.assertEqual(self.in_turn(change), ["a/1"])
+
+    def test_json_can_be_nested_200_levels_deep(self):
+        deepest = json.loads("[" * 200 + json.dumps('"[{' * 300) + "]" * 200)
+        self.in_turn(lambda turn: self.assertRaisesRegex(ValueError, "200 levels", turn.items.put, "a", {"more": deepest}))
+        self.in_turn(put_all({"a": deepest, "b": [[]] * 300}))
+        self.assertEqual(self.in_turn(lambda turn: turn.items.get("a")), deepest)
+
+    def test_effects_are_accepted_up_to_their_size_limits(self):
+        def change(turn):
+            for add, limit in ((lambda data: turn.send("other", "/", data, delay="1h"), MIB // 4), (lambda data: turn.append("s", data), 2 * MIB),
+                               (lambda data: turn.broadcast([data[2:]]), MIB), (lambda data: turn.broadcast_live([data[2:]]), MIB)):
+                self.assertRaisesRegex(ValueError, f"has {limit + 1} bytes", add, "x" * (limit - 1))
+                add("x" * (limit - 2))
+
+        self.in_turn(change)
+
     def test_ranges_are_in_the_order_of_utf8_bytes(self):
         names = ["B", "a", "a b", "a+", "a/1", "a/10", "a/2", "a0", "é", "\uffff", "😀"]
         self.in_turn(put_all(dict.fromkeys(reversed(names), 1)))
@@ -151,6 +175,41 @@ class ItemsInMemory(ItemRules, unittest.TestCase):
 
 
 class Fakes(unittest.TestCase):
+    def test_a_turn_has_a_limited_number_and_size_of_effects(self):
+        turn = ringside.Turn("k")
+        for add, most, error in ((lambda: turn.send("b", "/"), 1000, "1000 jobs"), (lambda: turn.append("s", 1), 1000, "1000 stream appends"),
+                                 (lambda: turn.emit("id", bytes(MIB)), 8, "in total")):
+            for _ in range(most):
+                add()
+            self.assertRaisesRegex(ValueError, error, add)
+        self.assertEqual(len(turn.effects), 2008)
+
+    def test_a_step_cannot_change_the_turn_but_concurrent_code_can(self):
+        turn = ringside.Turn("k", message_id="1")
+
+        def try_changes(_):
+            for change in (lambda: turn.items.put("a", 1), lambda: turn.send("b", "/"), lambda: turn.append("s", 1), lambda: setattr(turn, "value", 1)):
+                self.assertRaisesRegex(RuntimeError, "inside the step", change)
+            turn.broadcast_live("progress")
+            return turn.items.names()
+
+        async def handler():
+            async def slow(key):
+                has_started.set()
+                await may_end.wait()
+                return try_changes(key)
+
+            has_started, may_end = asyncio.Event(), asyncio.Event()
+            step = asyncio.create_task(turn.step_async("slow", slow))
+            await has_started.wait()
+            turn.items.put("beside", 1)
+            may_end.set()
+            return await step
+
+        self.assertEqual(turn.step("plain", try_changes), [])
+        self.assertEqual(asyncio.run(handler()), ["beside"])
+        self.assertEqual((turn.effects, turn.value), ([], None))
+
     def test_other_keys_are_played_by_the_test(self):
         turn = ringside.Turn("k", 1)
         self.assertRaisesRegex(RuntimeError, "on_call", turn.call, "b", "/p")
@@ -467,6 +526,30 @@ class WithDaemon(ItemRules, SharedClusterTest):
             raise errors[0]
         self.assertEqual(answer.status, status, answer.body)
         return results[0]
+
+    def test_changes_that_are_too_large_for_one_call_are_split(self):
+        self.in_turn(put_all({"\1" * 1000 + str(number): 0 for number in range(4300)}))
+        self.assertEqual(self.in_turn(lambda turn: turn.items.count()), 4300)
+
+    def test_text_with_control_characters_is_still_text(self):
+        changes = [{"put": "a", "text": "é\x1b"}, {"put": "b", "base64": "/w==", "type": "text/plain"}]
+        self.assertEqual(self.host.get(f"/v1/items/{quote(self.key, safe='')}", method="POST", body=json.dumps(changes).encode()).status, 204)
+        self.assertEqual(self.in_turn(lambda turn: turn.items.list()), [("a", "é\x1b"), ("b", b"\xff")])
+
+    def test_a_call_to_the_own_key_sees_only_committed_items(self):
+        def change(turn):
+            turn.items.put("sent", 1)
+            turn.items.count()
+            turn.items.put("buffered", 1)
+            return turn.call(turn.key, self.handle(callee)), turn.items.names()
+
+        def callee(turn, _):
+            names = turn.items.names()
+            turn.items.put("nested", 1)
+            return 200, names
+
+        self.in_turn(put_all({"old": 1}))
+        self.assertEqual(self.in_turn(change), (["old"], ["buffered", "nested", "old", "sent"]))
 
     def jobs(self):
         return self.host.get(f"/v1/messages?key={quote(self.key, safe='')}").json()["messages"]

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"reflect"
 	"regexp"
@@ -50,6 +51,38 @@ func (e Effect) with(kind string, options []Options) Effect {
 	return e
 }
 
+// An effectLimit has ringside's fixed limits for one kind of effect. A turn can also have turnEffectBytes of each kind.
+type effectLimit struct {
+	what                 string
+	eachBytes, turnCount int
+}
+
+const turnEffectBytes = 8 << 20
+
+var socketLimit = &effectLimit{"socket message", 1 << 20, math.MaxInt}
+var effectLimits = map[string]*effectLimit{
+	"send": {"job", 256 << 10, 1000}, "append": {"stream append", 2 << 20, 1000}, "broadcast": socketLimit, "socket": socketLimit,
+}
+
+type usage struct{ count, bytes int }
+
+// checkSize returns the limit that applies to the effect, or nil, and the size of its data. It panics if that is too large.
+func (e Effect) checkSize() (*effectLimit, int) {
+	encoded, _ := e["json"].(json.RawMessage)
+	text, _ := e["text"].(string)
+	data, _ := e["base64"].([]byte)
+	size := len(encoded) + len(text) + len(data)
+	for kind, limit := range effectLimits {
+		if e[kind] == nil {
+			continue
+		} else if size > limit.eachBytes {
+			refuse("a %s has %d bytes, but the limit is %d; split it, or store the data in items", limit.what, size, limit.eachBytes)
+		}
+		return limit, size
+	}
+	return nil, 0
+}
+
 // add buffers an effect for the response. If ringside might refuse its options, it goes through the API instead,
 // so that the handler learns of the mistake while it can still react.
 func (t *Turn[V]) add(effect Effect) {
@@ -57,10 +90,26 @@ func (t *Turn[V]) add(effect Effect) {
 	defer t.lock.Unlock()
 	t.checkEffect()
 	checkLossless(reflect.ValueOf(effect))
-	if !effect.hasDoubtfulOption() || !t.isServed {
-		t.Effects = append(t.Effects, effect)
-		return
+	limit, size := effect.checkSize()
+	used := usage{t.usage[limit].count + 1, t.usage[limit].bytes + size}
+	if limit != nil && used.count > limit.turnCount {
+		refuse("a turn can have at most %d %ss; leave the rest to a later turn", limit.turnCount, limit.what)
+	} else if used.bytes > turnEffectBytes {
+		refuse("a turn's %ss can have at most %d bytes in total; leave the rest to a later turn", limit.what, turnEffectBytes)
 	}
+	if effect.hasDoubtfulOption() && t.isServed {
+		t.addByCall(effect)
+	} else {
+		t.Effects = append(t.Effects, effect)
+	}
+	if t.usage == nil {
+		t.usage = map[*effectLimit]usage{}
+	}
+	t.usage[limit] = used
+}
+
+// addByCall makes an effect join the turn through the API. The caller holds the lock.
+func (t *Turn[V]) addByCall(effect Effect) {
 	t.checkKeyed()
 	t.join(t.Effects) // ringside applies calls before the header, so the earlier effects have to go first
 	t.Effects = nil
@@ -84,8 +133,10 @@ func (t *Turn[V]) checkKeyed() {
 // The handler believes that they were accepted, so a failure dooms the turn even if the handler ignores the error.
 func (t *Turn[V]) join(effects []Effect) {
 	items, others := splitItemChanges(effects)
-	if t.doomed == nil && len(items) > 0 {
-		t.doomed = change("POST", pathOf("items", t.Key, ""), t.chain, encode(items), nil)
+	for _, body := range postBodies(items) {
+		if t.doomed == nil {
+			t.doomed = change("POST", pathOf("items", t.Key, ""), t.chain, body, nil)
+		}
 	}
 	for _, effect := range others {
 		if t.doomed == nil {
@@ -105,7 +156,7 @@ func (t *Turn[V]) effectsHeader() string {
 	} else if text := ascii(t.Effects); len(text) <= effectsBytes {
 		return text
 	}
-	// One call takes all item changes. Of the other effects, the header gets the last ones, because ringside applies it after the calls.
+	// The item changes all go through the API. Of the other effects, the header gets the last ones, because ringside applies it after the calls.
 	early, rest := splitItemChanges(t.Effects)
 	for size := len(ascii(rest)); size > effectsBytes; rest = rest[1:] {
 		early = append(early, rest[0])

@@ -14,7 +14,8 @@ import (
 const (
 	itemNameBytes, keyAndNameBytes = 1024, 2600
 	boundBytes                     = 2048 // of a range
-	itemBytes                      = 1 << 20
+	itemBytes, itemDepth           = 1 << 20, 200
+	postBytes                      = 24 << 20
 	turnItemChanges, turnItemBytes = 10_000, 16 << 20
 	namesPerRead, itemsPerPage     = 100, 1000
 	targetBytes                    = 8000 // leaves room for the rest of a request line of 8 KiB
@@ -118,6 +119,8 @@ func (c Items) Put(name string, value any) error {
 		item := itemOf(name, value)
 		if len(item.Content) > itemBytes {
 			refuse("the item %q has %d bytes, but the limit is %d; split it into several items", name, len(item.Content), itemBytes)
+		} else if item.Type == jsonType && isTooDeep(item.Content) {
+			refuse("the item %q is nested more than %d levels deep; flatten it, or store it as a []byte", name, itemDepth)
 		}
 		effect := Effect{"put": name, "json": json.RawMessage(item.Content)}
 		if item.Type == bytesType {
@@ -137,6 +140,7 @@ func (c Items) Delete(name string) error {
 
 // DeleteRange deletes the items with a Prefix, from a Start or before an End, however many there are.
 // The zero Range is an error, so that a prefix which is empty by accident doesn't delete everything.
+// An empty Start or End means that there's no such bound, so check that a cutoff isn't empty before you pass it.
 func (c Items) DeleteRange(r Range) error {
 	return try(func() {
 		if r.checkUnpaged("DeleteRange"); r == (Range{}) {
@@ -336,6 +340,38 @@ func itemOf(name string, value any) Item {
 		return Item{name, bytesType, append([]byte{}, data...)} // a copy, because the handler may change the data later
 	}
 	return Item{name, jsonType, encode(value)}
+}
+
+func isTooDeep(text []byte) bool {
+	depth, isInString := 0, false
+	for i := 0; i < len(text) && depth <= itemDepth; i++ {
+		switch character := text[i]; {
+		case character == '\\':
+			i++
+		case character == '"':
+			isInString = !isInString
+		case isInString:
+		case character == '[' || character == '{':
+			depth++
+		case character == ']' || character == '}':
+			depth--
+		}
+	}
+	return depth > itemDepth
+}
+
+// postBodies encodes item changes as JSON arrays. Escapes can make one turn's changes too large for one call.
+func postBodies(changes []Effect) (bodies [][]byte) {
+	for _, effect := range changes {
+		text, last := encode(effect), len(bodies)-1
+		if last >= 0 && len(bodies[last])+len(text) < postBytes {
+			bodies[last][len(bodies[last])-1] = ','
+		} else {
+			bodies, last = append(bodies, []byte("[")), last+1
+		}
+		bodies[last] = append(append(bodies[last], text...), ']')
+	}
+	return bodies
 }
 
 // splitItemChanges separates item changes from other effects. The order between the two groups makes no difference to ringside.

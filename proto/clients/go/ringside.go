@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"unicode/utf8"
 )
 
@@ -16,7 +17,7 @@ const stateBytes = 4096 // the largest value that ringside accepts in a header
 
 // A Turn is what one request reads and changes. A test makes one as a literal, and needs no daemon.
 // Methods without an error result panic on data that would not survive as JSON, on a change after the response headers were sent,
-// and on an effect in a request that runs without a turn.
+// on one inside a step or beyond ringside's limits, and on an effect in a request that runs without a turn.
 // Several goroutines may call its methods, but only one may use its fields, and only while no method is running.
 type Turn[V any] struct {
 	Key               string   // empty in a request without a key
@@ -57,11 +58,16 @@ type Turn[V any] struct {
 	doomed                 error // an effect was refused or may be lost, so the turn must not commit
 	itemChanges, itemBytes int
 	stepNames              map[string]bool
+	runningSteps           atomic.Int32
+	usage                  map[*effectLimit]usage
 }
 
 func (t *Turn[V]) checkOpen() {
 	if t.hasLeft {
 		refuse("the response headers have been sent, so the turn can no longer be changed")
+	} else if t.runningSteps.Load() > 0 && isInStep() {
+		refuse("the turn cannot be changed inside a step, because a retry skips the step and would lose the change; " +
+			"return the data from the step, and make the change afterwards")
 	}
 }
 

@@ -41,6 +41,7 @@ func (t *Turn[V]) EmitLive(key, socket string, data any, options ...Options) err
 func (t *Turn[V]) sendLive(key string, effect Effect) {
 	checkKey(key)
 	checkLossless(reflect.ValueOf(effect))
+	effect.checkSize()
 	if t.isServed {
 		chain, header := "", http.Header{}
 		if t.Key != "" && !t.lacksTurn { // lets ringside refuse the output of a turn that has ended

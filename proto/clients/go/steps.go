@@ -5,6 +5,8 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"reflect"
+	"runtime"
 	"unicode/utf8"
 )
 
@@ -17,6 +19,7 @@ const stepNameBytes, stepResultBytes = 256, 1 << 20
 // A step runs again if it returns an error, or is interrupted before its result is recorded.
 // So the function gets an idempotency key, which is the same in every attempt, to pass on to the service that it calls.
 // Don't change the turn inside the function, because an attempt that skips the function would lose that change.
+// The turn's methods refuse such a change, but can't detect one to a field, or one from a goroutine that the function starts.
 //
 // The name has 1 to 256 bytes. It is an error to use it twice in one attempt, unless the step has failed, or to call Step outside a job.
 // Step isn't a method because Go has no generic methods.
@@ -33,9 +36,13 @@ func Step[V, R any](t *Turn[V], name string, run func(idempotencyKey string) (R,
 		text := t.recordedStep(name)
 		if text == nil {
 			digest := sha256.Sum256([]byte(t.MessageID + "/" + name))
-			fresh, err := run(hex.EncodeToString(digest[:]))
-			must(err)
-			text = encode(fresh)
+			t.runningSteps.Add(1)
+			defer t.runningSteps.Add(-1)
+			runAsStep(func() {
+				fresh, err := run(hex.EncodeToString(digest[:]))
+				must(err)
+				text = encode(fresh)
+			})
 			t.recordStep(name, text)
 		}
 		if err := decode(text, &result); err != nil {
@@ -44,6 +51,29 @@ func Step[V, R any](t *Turn[V], name string, run func(idempotencyKey string) (R,
 		hasSucceeded = true
 	})
 	return result, err
+}
+
+// runAsStep leaves a frame on the stack for isInStep to find.
+//
+//go:noinline
+func runAsStep(run func()) { run() }
+
+// isInStep reports whether this goroutine is in a step's function. A flag on the turn wouldn't do, because other goroutines
+// may change the turn while a step runs, and Go has no goroutine-local storage.
+func isInStep() bool {
+	marker := runtime.FuncForPC(reflect.ValueOf(runAsStep).Pointer()).Name()
+	var callers [64]uintptr
+	for skip := 0; ; skip += len(callers) {
+		count := runtime.Callers(skip, callers[:])
+		for _, caller := range callers[:count] {
+			if runtime.FuncForPC(caller-1).Name() == marker {
+				return true
+			}
+		}
+		if count < len(callers) {
+			return false
+		}
+	}
 }
 
 func (t *Turn[V]) claimStep(name string) {

@@ -63,6 +63,8 @@ func (t *Turn[V]) AppendLive(key, stream string, data any, options ...Options) e
 	effect := Effect{"append": stream, "json": text}.with("append", options)
 	if !hasEntries(text) {
 		return nil
+	} else if err := try(func() { effect.checkSize() }); err != nil {
+		return err
 	} else if t.isServed {
 		return effect.apply(key, t.chain, fields{"Ringside-Live": "true"}.header())
 	} else if text[0] != '[' {

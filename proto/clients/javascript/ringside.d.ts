@@ -37,7 +37,7 @@ export interface ItemRange {
 
 export interface ListOptions extends ItemRange {
   /** Continues after this name, in the direction of reading. Pass the last name of the previous page. */
-  after?: string;
+  after?: string | null;
   /** The most items to return. Without it, you get all of them. */
   limit?: number;
   /** Reads from the last name to the first. `start` and `end` keep their meaning. */
@@ -67,7 +67,7 @@ export interface Items<Item = any> extends ReadonlyItems<Item> {
   put(name: string, value: Item): void;
   /** A missing item is no error. */
   delete(name: string): void;
-  /** Needs a condition that isn't empty, so that a prefix which is empty by accident can't delete everything. */
+  /** Needs a condition that isn't empty, so that a prefix which is empty by accident can't delete everything. One that is undefined throws. */
   deleteRange(range: ItemRange): void;
   /** Deletes all of the key's items. */
   deleteAll(): void;

@@ -75,6 +75,12 @@ await until(() => route("first", () => {}).then((response) => response.ok, () =>
 
 testItems(newKey);
 
+test("text with control characters is still text", async () => {
+  const inTurn = newKey(), changes = [{put: "a", text: "é\x1b"}, {put: "b", base64: "/w==", type: "text/plain"}];
+  await fetch(`${API}/v1/items/texts`, {method: "POST", body: JSON.stringify(changes)});
+  await inTurn(async (turn) => assert.deepEqual(await turn.itemsOf("texts").list(), [["a", "é\x1b"], ["b", Buffer.of(255)]]));
+});
+
 test("small changes need no call, large ones need one, and reads reuse a connection", async () => {
   const inTurn = newKey();
   assert.deepEqual(await inTurn((turn) => {

@@ -95,3 +95,35 @@ test("a mistyped time, close code or reason throws and changes nothing", () => {
   assert.throws(() => turn.disconnectAll(1000, "é".repeat(62)), /limit is 123/);
   assert.deepEqual(turn.effects, []);
 });
+
+test("effects are accepted up to ringside's fixed limits", async () => {
+  let turn = new Turn("k");
+  for (const [add, limit] of [[(data) => turn.send("b", "/", data), 2 ** 18], [(data) => turn.append("s", data), 2 ** 21],
+                              [(data) => turn.broadcast(data + "xx"), 2 ** 20], [(data) => turn.broadcastLive(data + "xx"), 2 ** 20]]) {
+    await assert.rejects(async () => add("x".repeat(limit - 1)), new RegExp(`has ${limit + 1} bytes`));
+    await add("x".repeat(limit - 2));
+  }
+  turn = new Turn("k");
+  for (const [add, most, error] of [[() => turn.send("b", "/"), 1000, /1000 jobs/], [() => turn.append("s", 1), 1000, /1000 stream appends/],
+                                    [() => turn.emit("id", Buffer.alloc(2 ** 20)), 8, /in total/]]) {
+    for (let i = 0; i < most; i++) add();
+    assert.throws(add, error);
+  }
+  assert.equal(turn.effects.length, 2008);
+});
+
+test("a step cannot change the turn, but concurrent code can", async () => {
+  const turn = new Turn("k", undefined, {messageId: "1"});
+  let resume;
+  const slow = turn.step("slow", async () => {
+    await new Promise((resolve) => resume = resolve);
+    for (const change of [() => turn.items.put("a", 1), () => turn.send("b", "/"), () => turn.append("s", 1), () => turn.value = 1]) {
+      assert.throws(change, /inside the step "slow"/);
+    }
+    await turn.broadcastLive("progress");
+    return turn.items.names();
+  });
+  turn.items.put(await turn.step("fast", () => "beside"), 1);
+  resume();
+  assert.deepEqual([await slow, turn.effects, turn.value], [["beside"], [], undefined]);
+});

@@ -4,6 +4,26 @@ import test from "node:test";
 
 // `newKey` returns a function that runs a handler in a turn of a key of its own, and resolves once the turn has committed.
 export function testItems(newKey) {
+  test("a bound that is undefined deletes nothing, and list explains its options", () => newKey()(async ({items}) => {
+    items.put("a/1", 1);
+    assert.throws(() => items.deleteRange({prefix: "a/", end: undefined}), /end is undefined/);
+    await assert.rejects(items.list({limit: "5"}), /must be a number, not string/);
+    assert.deepEqual(await items.names({after: null, end: undefined}), ["a/1"]);
+  }));
+
+  test("JSON can be nested 200 levels deep", () => newKey()(async ({items}) => {
+    const deepest = JSON.parse("[".repeat(200) + JSON.stringify('"[{'.repeat(300)) + "]".repeat(200));
+    assert.throws(() => items.put("a", {deepest}), /200 levels/);
+    items.put("a", deepest);
+    items.put("b", Array(300).fill([]));
+    assert.deepEqual(await items.get("a"), deepest);
+  }));
+
+  test("changes that are too large for one call are split", () => newKey()(async ({items}) => {
+    for (let i = 0; i < 4300; i++) items.put("\x01".repeat(1000) + i, 0);
+    assert.equal(await items.count(), 4300);
+  }));
+
   test("items are read back in the same turn and in later ones", async () => {
     const inTurn = newKey();
     const stored = [["a/b c+d%&=?#", {n: 2n ** 63n, text: "é\x7f"}], ["..", null], ["bytes", Buffer.of(0, 255)], ["empty", Buffer.of()], ["text", ""], ["zero", 0]];

@@ -159,3 +159,13 @@ test("a call's options cannot smuggle in another header or request", async () =>
     await assert.rejects(callKey(options), TypeError);
   }
 });
+
+test("fetchHandler logs why a turn could not be stored", async (context) => {
+  const {mock: log} = context.mock.method(console, "error", () => {});
+  const handler = fetchHandler((_, turn) => {
+    turn.value = new Set();
+    return new Response();
+  });
+  await assert.rejects(handler(new Request("http://app/", {headers: {"Ringside-Key": "k"}})), /would not survive/);
+  assert.deepEqual(log.calls.map((call) => call.arguments[0].name), ["TypeError"]);
+});

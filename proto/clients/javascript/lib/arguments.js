@@ -27,6 +27,7 @@ function checkPath(path) {
 }
 
 function checkCount(count, what, least = 1) {
+  if (typeof count !== "number") throw new TypeError(`${what} must be a number, not ${count === null ? "null" : typeof count}`);
   if (!Number.isSafeInteger(count) || count < least) throw new RangeError(`${what} must be a whole number, ${least} or more, not ${count}`);
 }
 

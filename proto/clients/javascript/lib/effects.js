@@ -6,6 +6,13 @@ const {bytesOf, checkPath, checkText} = require("./arguments.js");
 const {ascii, escapeNonAscii, stringify} = require("./json.js");
 
 const EFFECTS_BYTES = 32768; // what ringside accepts in the headers of a response
+const POST_BYTES = 24 * 2 ** 20; // of item changes
+// ringside's fixed limits, by the kind of effect. A turn can also have TURN_BYTES of each kind.
+const SOCKET_LIMIT = {what: "socket message", eachBytes: 2 ** 20, turnCount: Infinity}, TURN_BYTES = 8 * 2 ** 20;
+const LIMITS = Object.entries({
+  send: {what: "job", eachBytes: 256 * 2 ** 10, turnCount: 1000}, append: {what: "stream append", eachBytes: 2 * 2 ** 20, turnCount: 1000},
+  broadcast: SOCKET_LIMIT, socket: SOCKET_LIMIT,
+});
 const START_MILLISECONDS = 10000;
 const SEND_HEADERS = {
   name: "Ringside-Name", delay: "Ringside-Delay", every: "Ringside-Every", cron: "Ringside-Cron",
@@ -39,6 +46,7 @@ class Effects {
   #chain;
   #sending; // the API calls in flight, which run one after another. It stays rejected if a change may have been lost
   #refusals = [];
+  #usage; // by limit: the number of effects, and the bytes of their data
 
   connect(key, chain) {
     this.#key = key;
@@ -48,6 +56,7 @@ class Effects {
   // ringside checks a header's effects only after the handler has returned. So an effect with doubtful options is sent as a call
   // instead, and the promise rejects if ringside refuses it. Earlier effects are sent first, because the header is applied last.
   add(effect) {
+    const refund = this.#charge(effect);
     if (this.#key === undefined || PLAINLY_VALID.every(([option, valid]) => effect[option] === undefined || valid.test(effect[option]))) {
       this.buffered.push(effect);
       return DONE;
@@ -59,6 +68,7 @@ class Effects {
     this.#enqueue(() => applied.catch((error) => {
       const changedNothing = error instanceof RingsideError ? error.apiStatus < 500 : error instanceof TypeError; // it was never sent
       if (!changedNothing) throw error;
+      refund();
       this.#refusals.push({outcome, error});
     }));
     return outcome;
@@ -92,9 +102,40 @@ class Effects {
     return {header: inHeader.length ? `[${inHeader.join()}]` : "", calls};
   }
 
+  // Counts an effect towards the turn's limits, or throws if ringside is sure to refuse it. Returns a function that undoes that.
+  #charge(effect) {
+    const {limit, bytes} = checkSize(effect);
+    if (!limit) return ignore;
+    if (!(this.#usage ??= new Map()).has(limit)) this.#usage.set(limit, {count: 0, bytes: 0});
+    const used = this.#usage.get(limit);
+    if (used.count >= limit.turnCount) throw new RangeError(`a turn can have at most ${used.count} ${limit.what}s; leave the rest to a later turn`);
+    if (used.bytes + bytes > TURN_BYTES) {
+      throw new RangeError(`a turn's ${limit.what}s can have at most ${TURN_BYTES} bytes in total; leave the rest to a later turn`);
+    }
+    used.count++;
+    used.bytes += bytes;
+    return () => {
+      used.count--;
+      used.bytes -= bytes;
+    };
+  }
+
+  // Escapes can make one turn's changes too large for one call.
   #postOfItems() {
-    const body = Buffer.from(`[${this.#itemChanges.splice(0).join()}]`);
-    return () => call("POST", pathOf("items", this.#key), this.#chain, {body});
+    const batches = [];
+    let room = 0;
+    for (const text of this.#itemChanges.splice(0)) {
+      const size = Buffer.byteLength(text) + 1;
+      if (size > room) {
+        batches.push([]);
+        room = POST_BYTES - 1;
+      }
+      batches.at(-1).push(text);
+      room -= size;
+    }
+    return async () => {
+      for (const batch of batches) await call("POST", pathOf("items", this.#key), this.#chain, {body: Buffer.from(`[${batch.join()}]`)});
+    };
   }
 
   #enqueue(task) {
@@ -109,6 +150,17 @@ class Effects {
     const unseen = this.#refusals.find(({outcome}) => !outcome.isObserved);
     if (unseen) throw unseen.error;
   }
+}
+
+// Returns the limit that applies to an effect, if any, and the size of its data. Throws if that is too large.
+function checkSize(effect) {
+  const limit = LIMITS.find(([kind]) => kind in effect)?.[1];
+  const bytes = "base64" in effect ? Buffer.byteLength(effect.base64, "base64")
+    : Buffer.byteLength(effect.json === undefined ? effect.text ?? "" : stringify(effect.json));
+  if (limit && bytes > limit.eachBytes) {
+    throw new RangeError(`a ${limit.what} has ${bytes} bytes, but the limit is ${limit.eachBytes}; split it, or store the data in items`);
+  }
+  return {limit, bytes};
 }
 
 async function send(key, path, body, options) {
@@ -183,4 +235,4 @@ function apply(effect, key, chain, options = {}) {
   return request("DELETE", pathOf("messages", key, effect.cancel) + query, {accepted: effect.if_exists ? "not_found" : undefined});
 }
 
-module.exports = {Effects, STREAM_HEADERS, apply, closing, frame, members, message, send, socketId};
+module.exports = {Effects, STREAM_HEADERS, apply, checkSize, closing, frame, members, message, send, socketId};

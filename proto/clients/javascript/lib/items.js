@@ -1,11 +1,12 @@
 // A key's ordered collection of items. The classes that a handler sees check the arguments, and a store does the rest.
 // An entry is an item as the API lists it: {name} and one of `json`, `text` and `base64`.
 "use strict";
+const {isUtf8} = require("node:buffer");
 const {RingsideError, call, pathOf} = require("./api.js");
 const {bytesOf, checkCount, checkName, checkOptions, checkText, quote} = require("./arguments.js");
 const {parse, stringify} = require("./json.js");
 
-const NAME_BYTES = 1024, BOUND_BYTES = 2048, KEY_AND_NAME_BYTES = 2600, CONTENT_BYTES = 2 ** 20;
+const NAME_BYTES = 1024, BOUND_BYTES = 2048, KEY_AND_NAME_BYTES = 2600, CONTENT_BYTES = 2 ** 20, JSON_DEPTH = 200;
 const TURN_CHANGES = 10000, TURN_BYTES = 16 * 2 ** 20;
 const PAGE_ITEMS = 1000, NAMES_PER_CALL = 100, TARGET_BYTES = 8000; // a request line may have 8 KiB
 const ALWAYS_FITTING_NAMES = 15; // this many of the largest items still fit into one response
@@ -71,6 +72,8 @@ class Items extends ReadonlyItems {
   deleteRange(range) {
     const bounds = Object.values(checkRange(range, BOUNDS) ?? {}).join("");
     if (!bounds) throw new TypeError("deleteRange needs a prefix, a start or an end that isn't empty; use deleteAll to delete all items");
+    const missing = Object.keys(range).find((option) => range[option] === undefined); // such as a cutoff that the handler failed to find
+    if (missing) throw new TypeError(`${missing} is undefined; leave it out if you mean to delete a range without that bound`);
     this.#add(JSON.stringify({delete_range: range}), Buffer.byteLength(bounds));
   }
 
@@ -189,13 +192,31 @@ class MemoryStore {
 
 // JavaScript compares strings by UTF-16 units, which puts an emoji before U+FFFD. ringside compares UTF-8 bytes.
 const compare = (a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b));
-const valueOf = (entry) => "json" in entry ? entry.json : entry.text ?? Buffer.from(entry.base64, "base64");
 const parametersOf = (query) => Object.entries(query).filter(([, value]) => value).map(([name, value]) => `${name}=${encodeURIComponent(value)}`);
+
+function valueOf(entry) {
+  if (!("base64" in entry)) return "json" in entry ? entry.json : entry.text;
+  const content = Buffer.from(entry.base64, "base64"); // ringside also lists text this way if it has control characters
+  return /^text\//i.test(entry.type ?? "") && isUtf8(content) ? content.toString() : content;
+}
+
+function isTooDeep(json) {
+  for (let i = 0, depth = 0, isInString = false; i < json.length; i++) {
+    const character = json[i];
+    if (character === "\\") i++;
+    else if (character === '"') isInString = !isInString;
+    else if (isInString) continue;
+    else if (character === "]" || character === "}") depth--;
+    else if ((character === "[" || character === "{") && ++depth > JSON_DEPTH) return true;
+  }
+  return false;
+}
 
 function putEffect(name, value) {
   if (value === undefined) throw new TypeError(`the item ${quote(name)} cannot be undefined; use delete to remove it`);
   const binary = bytesOf(value), json = binary ? "" : stringify(value), bytes = binary?.length ?? Buffer.byteLength(json);
   if (bytes > CONTENT_BYTES) throw new RangeError(`the item ${quote(name)} has ${bytes} bytes, but the limit is 1 MiB; split it into several items`);
+  if (isTooDeep(json)) throw new RangeError(`the item ${quote(name)} is nested more than ${JSON_DEPTH} levels deep; flatten it, or store it as bytes`);
   return {effect: `{"put":${JSON.stringify(name)},${binary ? `"base64":"${binary.toString("base64")}"` : `"json":${json}`}}`, bytes};
 }
 
@@ -210,7 +231,7 @@ function checkRange(range, known) {
   for (const [option, bound] of Object.entries({prefix, start, end})) if (bound !== undefined) checkText(bound, option, BOUND_BYTES);
   if (end === "") throw new TypeError("end cannot be empty; leave it out to include the last item");
   if (start && end && compare(start, end) > 0) throw new RangeError("start comes after end; swap them, because they keep their meaning even with reverse");
-  if (after !== undefined && after !== "") checkItemName(after);
+  if ((after ?? "") !== "") checkItemName(after);
   if (limit !== undefined) checkCount(limit, "limit", 0);
   return range;
 }

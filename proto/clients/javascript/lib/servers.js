@@ -12,12 +12,22 @@ const isEvent = (field) => ["ringside-message-id", "ringside-alarm", "ringside-s
 const isSuccess = (status) => status >= 200 && status < 300;
 const tooLarge = () => new Error(`the response to a job, an alarm or a socket event exceeds ${HELD_BYTES} bytes`);
 
+function logFailure(error) {
+  if (!(error instanceof TurnAborted)) console.error(error);
+}
+
 async function inOrder(calls) {
   for (const each of calls) await each();
 }
 
 function fetchHandler(handler) {
-  return async (request, ...rest) => {
+  // Some servers, such as Hono's for Node.js, turn a rejection into an empty 500 without logging it.
+  return (request, ...rest) => respond(request, rest).catch((error) => {
+    logFailure(error);
+    throw error;
+  });
+
+  async function respond(request, rest) {
     const field = (name) => request.headers.get(name);
     const turn = await Turn[BEGIN](field);
     const response = await handler(request, turn, ...rest);
@@ -36,7 +46,7 @@ function fetchHandler(handler) {
     if (isHeld) turn[VERIFY]();
     // A copy, because the headers of a redirect are immutable, and an app may return one Response to many requests.
     return new Response(body, {status: response.status, statusText: response.statusText, headers: [...response.headers, ...headers]});
-  };
+  }
 }
 
 async function readAll(stream) {
@@ -95,7 +105,7 @@ function listener(handler) {
       if (!(turn instanceof Turn)) turn = await turn;
       await attach(request, response, turn)(() => handler(request, response, turn));
     } catch (error) {
-      if (!(error instanceof TurnAborted)) console.error(error);
+      logFailure(error);
       if (!response.headersSent) {
         for (const name of response.getHeaderNames()) response.removeHeader(name);
         response.writeHead(500, {"Content-Length": 0}).end();

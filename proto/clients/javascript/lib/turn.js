@@ -1,10 +1,11 @@
 // The object through which a handler reads and changes its key. ringside.d.ts documents each member.
 "use strict";
+const {AsyncLocalStorage} = require("node:async_hooks");
 const {createHash, randomUUID} = require("node:crypto");
 const {validateHeaderValue} = require("node:http");
 const {call, checkHeaders, pathOf} = require("./api.js");
 const {checkCount, checkName, checkOptions, checkPath, quote} = require("./arguments.js");
-const {Effects, STREAM_HEADERS, apply, closing, frame, members, message, socketId} = require("./effects.js");
+const {Effects, STREAM_HEADERS, apply, checkSize, closing, frame, members, message, socketId} = require("./effects.js");
 const {ApiStore, Items, MemoryStore, ReadonlyItems} = require("./items.js");
 const {ascii, copy, parse, stringify} = require("./json.js");
 const {checkAlarm, checkTtl} = require("./times.js");
@@ -14,6 +15,19 @@ const STATE_BYTES = 4096; // what ringside accepts in the header of a response
 const STEP_NAME_BYTES = 256, STEP_RESULT_BYTES = 2 ** 20;
 const FIELD_CHECKS = {ttl: checkTtl, alarm: checkAlarm, socketTtl: checkTtl};
 const BEGIN = Symbol("begin"), FINISH = Symbol("finish"), END = Symbol("end"), VERIFY = Symbol("verify"), IS_MUTABLE = Symbol("is mutable");
+
+// Per async context rather than per turn, because a handler may change its turn while a step that it hasn't awaited yet is running.
+const enclosingStep = new AsyncLocalStorage(), runningSteps = new Set();
+
+async function runAsStep(step, run) {
+  runningSteps.add(step);
+  try {
+    return await enclosingStep.run(step, run);
+  } finally {
+    runningSteps.delete(step);
+    if (!runningSteps.size) enclosingStep.disable(); // tracking contexts slows down every promise in the process
+  }
+}
 
 class Turn {
   // Unit tests use these in place of ringside.
@@ -49,7 +63,7 @@ class Turn {
           return this.#fields[name];
         },
         set(value) {
-          this.#checkOpen();
+          this.#checkChange();
           if (name === "value") this.#parseValue();
           this.#fields[name] = FIELD_CHECKS[name] ? FIELD_CHECKS[name](value, name) : value;
         },
@@ -139,7 +153,8 @@ class Turn {
     } else if (Object.hasOwn(this.steps, name)) {
       return copy(this.steps[name]);
     }
-    const text = stringify(await run(createHash("sha256").update(`${this.messageId}/${name}`).digest("hex")) ?? null), body = Buffer.from(text);
+    const idempotencyKey = createHash("sha256").update(`${this.messageId}/${name}`).digest("hex");
+    const text = stringify(await runAsStep({turn: this, name}, () => run(idempotencyKey)) ?? null), body = Buffer.from(text);
     if (body.length > STEP_RESULT_BYTES) {
       throw new RangeError(`the result of the step ${quote(name)} has ${body.length} bytes, but the limit is 1 MiB; store it elsewhere and return a reference`);
     }
@@ -214,6 +229,7 @@ class Turn {
   async appendLive(stream, data, {key, ...options} = {}) {
     key ||= this.key;
     const effect = {append: stream, json: data ?? null, ...members(options, STREAM_HEADERS)};
+    checkSize(effect);
     if (this.#chain === undefined) (this.streams[`${key}/${stream}`] ??= []).push(...copy(entriesOf(data)));
     else if (entriesOf(data).length) await apply(effect, key, this.#chain, {headers: {"Ringside-Live": "true"}});
   }
@@ -242,6 +258,7 @@ class Turn {
   async #sendLive(key, effect) {
     key ||= this.key;
     if (!key) throw new Error("the request has no Ringside-Key, so pass the key of the sockets as the option `key`");
+    checkSize(effect);
     if (this.#chain === undefined) return void this.liveEffects.push({key, ...copy(effect)});
     const chain = this.key && !this.#lacksTurn ? this.#chain : ""; // lets ringside refuse the output of a turn that has ended
     await apply(effect, key, chain, {headers: {"Ringside-Live": chain && "true"}, accepted: effect.socket && "not_found", retries: true});
@@ -249,7 +266,10 @@ class Turn {
 
   #itemsInMemory(items) {
     const store = new MemoryStore(items);
-    return new Items(this.key, store, (effect) => store.apply(effect));
+    return new Items(this.key, store, (effect) => {
+      this.#checkEffect();
+      store.apply(effect);
+    });
   }
 
   #add(effect) {
@@ -259,12 +279,17 @@ class Turn {
 
   // Without a turn, an effect that went through the API would be committed at once, even if the handler then failed.
   #checkEffect() {
-    this.#checkOpen();
+    this.#checkChange();
     if (this.#lacksTurn) throw new Error("this request runs without a turn, so it cannot have effects or change items; use turn.call, or send outside the turn");
   }
 
-  #checkOpen() {
+  #checkChange() {
     if (this.#hasLeft) throw new Error("the response headers have been sent, so the turn can no longer be changed");
+    const step = enclosingStep.getStore();
+    if (runningSteps.has(step) && step.turn === this) {
+      throw new Error(`the turn cannot be changed inside the step ${quote(step.name)}, because a retry skips the step and would lose the change; ` +
+                      "return the data from the step, and make the change afterwards");
+    }
   }
 
   // `field` returns a header of the request. The result is a promise only if the value has to be fetched.

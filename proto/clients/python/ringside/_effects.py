@@ -1,9 +1,10 @@
 """Effects in the form of the Ringside-Effects header, and the API calls that are equivalent to them."""
 import base64
+import math
 import re
 import time
 from collections.abc import Mapping
-from typing import Any, TypedDict, Unpack
+from typing import Any, NamedTuple, TypedDict, Unpack
 
 from . import _api as api
 from ._json import to_utf8
@@ -15,6 +16,19 @@ _HEADERS = {"name": "Ringside-Name", "delay": "Ringside-Delay", "every": "Ringsi
             "ttl": "Stream-TTL", "expires_at": "Stream-Expires-At", "retention": "Ringside-Retention"}
 _MILLISECONDS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 _CENTURY = 36_500 * _MILLISECONDS["d"]
+
+
+class _Limit(NamedTuple):
+    what: str
+    each_bytes: int
+    turn_count: float
+
+
+# ringside's fixed limits, by the kind of effect. A turn can also have _TURN_BYTES of each kind.
+_SOCKET_LIMIT, _TURN_BYTES = _Limit("socket message", 2 ** 20, math.inf), 8 * 2 ** 20
+_LIMITS = {"send": _Limit("job", 256 * 2 ** 10, 1000), "append": _Limit("stream append", 2 * 2 ** 20, 1000),
+           "broadcast": _SOCKET_LIMIT, "socket": _SOCKET_LIMIT}
+Usage = dict[_Limit, tuple[int, int]]  # the number of a turn's effects, and the bytes of their data
 
 
 class SendOptions(TypedDict, total=False):
@@ -88,6 +102,27 @@ def closing(code: int, reason: str) -> dict[str, Any]:
     return {"code": code, "reason": reason}
 
 
+def check_limits(effect: Effect, usage: Usage) -> Usage:
+    """Returns the turn's usage with the effect. Raises ValueError if ringside is sure to refuse it."""
+    limit = next((limit for kind, limit in _LIMITS.items() if kind in effect), None)
+    if limit is None:
+        return usage
+    size, (count, total) = len(_body_of(effect)), usage.get(limit, (0, 0))
+    if size > limit.each_bytes:
+        raise ValueError(f"a {limit.what} has {size} bytes, but the limit is {limit.each_bytes}; split it, or store the data in items")
+    if count >= limit.turn_count:
+        raise ValueError(f"a turn can have at most {count} {limit.what}s; leave the rest to a later turn")
+    if total + size > _TURN_BYTES:
+        raise ValueError(f"a turn's {limit.what}s can have at most {_TURN_BYTES} bytes in total; leave the rest to a later turn")
+    return {**usage, limit: (count + 1, total + size)}
+
+
+def _body_of(effect: Effect) -> bytes:
+    if "json" in effect:
+        return to_utf8(effect["json"])
+    return str(effect["text"]).encode() if "text" in effect else base64.b64decode(effect.get("base64", ""))
+
+
 def is_plainly_valid(effect: Effect) -> bool:
     """Whether ringside is sure to accept those of the effect's options that often come from a user or a model.
 
@@ -115,11 +150,11 @@ def apply(effect: Effect, key: str, chain: str | None, *, is_live: bool = False,
     headers = {header: str(effect[name]) for name, header in _HEADERS.items() if name in effect}
     if is_live:
         headers["Ringside-Live"] = "true"
-    body = to_utf8(effect["json"]) if "json" in effect else b""
+    body = _body_of(effect)
     if "text" in effect:
-        body, headers["Content-Type"] = effect["text"].encode(), effect.get("type", "text/plain")
+        headers["Content-Type"] = effect.get("type", "text/plain")
     elif "base64" in effect:
-        body, headers["Content-Type"] = base64.b64decode(effect["base64"]), "application/octet-stream"
+        headers["Content-Type"] = "application/octet-stream"
     if "send" in effect:
         api.call("POST", api.path("send", effect["send"]) + effect["path"], chain, body, headers)
     elif "append" in effect:

@@ -1,6 +1,9 @@
 """The ordered items of a key, either in ringside or, for unit tests, in memory."""
 import base64
 import builtins
+import contextlib
+import itertools
+import re
 import string
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -15,9 +18,12 @@ from ._json import loads, to_utf8
 _NAME_BYTES, _BOUND_BYTES, _KEY_AND_NAME_BYTES, _CONTENT_BYTES = 1024, 2048, 2600, 2 ** 20
 _TURN_CHANGES, _TURN_BYTES = 10_000, 16 * 2 ** 20
 _PAGE_ITEMS, _NAMES_PER_CALL, _NAMED_BYTES = 1000, 100, 16 * 2 ** 20
+_JSON_DEPTH, _POST_BYTES = 200, 24 * 2 ** 20
 _TARGET_BYTES = 8000  # leaves room for the rest of a request line of 8 KiB
 
 _PLAIN_IN_KEY = string.punctuation.replace("%", "")  # what ringside doesn't percent-encode when it stores a key
+
+_OMITTED: Any = object()  # unlike None, which may be a cutoff that the handler failed to find
 
 Entry = dict[str, Any]  # as the API lists an item: its "name", and its content in "json", "text" or "base64"
 
@@ -64,9 +70,12 @@ class Stored:
     def send_changes(self) -> None:
         """The changes stay buffered if this fails, so that the turn can't commit without them. Repeating them is harmless."""
         with self._lock:
-            if self.unsent:
-                api.call("POST", self._path(), self._chain, to_utf8(self.unsent))
-                self.unsent, self._unsent_names = [], set()
+            texts = [to_utf8(effect) for effect in self.unsent]
+            while texts:  # escapes can make one turn's changes too large for one call
+                count = sum(size < _POST_BYTES for size in itertools.accumulate(len(text) + 1 for text in texts))
+                api.call("POST", self._path(), self._chain, b"[" + b",".join(texts[:count]) + b"]")
+                del texts[:count], self.unsent[:count]
+            self._unsent_names = set()
 
     def named(self, names: list[str]) -> Iterator[Entry]:
         if None in self._unsent_names or not self._unsent_names.isdisjoint(names):
@@ -223,11 +232,19 @@ class Items(ItemReader):
         """Deletes an item. A missing one is no error."""
         self._change({"delete": name}, _check_item_name(self._key, name))
 
-    def delete_range(self, *, prefix: str | None = None, start: str | None = None, end: str | None = None) -> None:
-        """Deletes all items in a range, which counts as one change. A range without bounds raises, in case a prefix is empty by accident."""
-        bounds = {field: bound for field, bound in _Range(prefix, start, end).check()._asdict().items() if bound}
+    def delete_range(self, *, prefix: str = _OMITTED, start: str = _OMITTED, end: str = _OMITTED) -> None:
+        """Deletes all items in a range, which counts as one change.
+
+        A range without bounds raises ValueError, and so does a bound that is None, because either could delete too much by accident.
+        """
+        given = {field: bound for field, bound in zip(_Range._fields, (prefix, start, end)) if bound is not _OMITTED}
+        _Range(*map(given.get, _Range._fields)).check()
+        bounds = {field: bound for field, bound in given.items() if bound}
         if not bounds:
             raise ValueError("delete_range needs a `prefix`, `start` or `end` that isn't empty; use delete_all to delete all items")
+        for field, bound in given.items():
+            if bound is None:
+                raise ValueError(f"`{field}` is None; leave it out if you mean to delete a range without that bound")
         self._change({"delete_range": bounds}, sum(len(bound.encode()) for bound in bounds.values()))
 
     def delete_all(self) -> None:
@@ -274,8 +291,23 @@ def _put(key: str, name: str, value: Any) -> tuple[Effect, int]:
     content = bytes(value) if is_binary else to_utf8(value)
     if len(content) > _CONTENT_BYTES:
         raise ValueError(f"the item {name[:60]!r} has {len(content)} bytes, but the limit is {_CONTENT_BYTES}; split it into several items")
+    if not is_binary and _is_too_deep(content):
+        raise ValueError(f"the item {name[:60]!r} is nested more than {_JSON_DEPTH} levels deep; flatten it, or store it as bytes")
     return {"put": name, **({"base64": base64.b64encode(content).decode()} if is_binary else {"json": loads(content)})}, size + len(content)
 
 
+def _is_too_deep(json: bytes) -> bool:
+    if json.count(b"[") + json.count(b"{") <= _JSON_DEPTH:
+        return False
+    brackets = re.sub(rb'"[^"\\]*(?:\\.[^"\\]*)*"|[^][{}"]+', b"", json)
+    return max(itertools.accumulate(1 if each in b"[{" else -1 for each in brackets), default=0) > _JSON_DEPTH
+
+
 def _value_of(entry: Entry) -> Any:
-    return base64.b64decode(entry["base64"]) if "base64" in entry else entry["text" if "text" in entry else "json"]
+    if "base64" not in entry:
+        return entry["text" if "text" in entry else "json"]
+    content = base64.b64decode(entry["base64"])
+    if entry.get("type", "").lower().startswith("text/"):  # ringside lists text as base64 if it has control characters
+        with contextlib.suppress(UnicodeDecodeError):
+            return content.decode()
+    return content

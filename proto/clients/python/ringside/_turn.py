@@ -11,7 +11,8 @@ from typing import Any, NamedTuple, Self, Unpack
 from urllib.parse import quote, unquote
 
 from . import _api as api
-from ._effects import Effect, SendOptions, StreamOptions, apply, closing, entries_of, frame, is_plainly_valid, known_options, message, socket_id
+from ._effects import (Effect, SendOptions, StreamOptions, Usage, apply, check_limits, closing, entries_of, frame, is_plainly_valid, known_options,
+                       message, socket_id)
 from ._items import InMemory, ItemReader, Items, Stored
 from ._json import loads, to_ascii, to_utf8
 from ._steps import Step
@@ -21,6 +22,8 @@ from ._values import Cache, LargeValue
 _STATE_BYTES, _EFFECTS_BYTES = 4096, 32768  # what ringside accepts in the headers of a response
 _UNREAD = object()
 _current: contextvars.ContextVar["Turn"] = contextvars.ContextVar("ringside.turn")
+# Per context rather than per turn, because a handler may change its turn while a step runs in another task or thread.
+_enclosing_step: contextvars.ContextVar[tuple["Turn", str] | None] = contextvars.ContextVar("ringside.step", default=None)
 
 
 class Page(NamedTuple):
@@ -36,7 +39,7 @@ class Turn:
                  "socket", "event", "attachment", "socket_ttl", "close_code",
                  "streams", "presence", "steps", "live_effects", "other_values", "other_items", "on_call",
                  "_value", "_large", "_items", "_step_names", "_chain", "_is_event", "_stored", "_attached", "_sent",
-                 "_has_joined", "_failure", "_has_left", "_lacks_turn", "_token")
+                 "_has_joined", "_failure", "_has_left", "_lacks_turn", "_token", "_usage")
 
     def __init__(self, key: str, value: Any = None, *, items: Mapping[str, Any] | None = None,
                  sender: str = "", message_id: str = "", attempt: int = 0, steps: Mapping[str, Any] | None = None,
@@ -67,6 +70,7 @@ class Turn:
         self._large: LargeValue | None = None
         self._items = Items(key, InMemory(key, items), self._check_effect) if items else None
         self._step_names: set[str] = set()
+        self._usage: Usage = {}
         self._chain: str | None = None  # None in tests
         self._stored = self._attached = "null"  # the JSON of the value and the attachment at the start
         self._sent: tuple[str | None, str] | None = None  # `_changes()` when the head left, unless the turn has failed
@@ -75,7 +79,7 @@ class Turn:
 
     def __setattr__(self, name: str, value: Any) -> None:
         if not name.startswith("_"):
-            self._check_open()
+            self._check_change()
         if name in ("ttl", "socket_ttl"):
             value = checked_ttl(name, value)
         elif name == "alarm":
@@ -187,6 +191,7 @@ class Turn:
     def append_live(self, stream: str, data: Any, *, key: str = "", **options: Unpack[StreamOptions]) -> None:
         """Appends at once, to a stream of any key. Raises TurnAborted once the turn has ended."""
         effect = {"append": stream, "json": list(data) if isinstance(data, tuple) else data, **known_options(options, StreamOptions)}
+        check_limits(effect, {})
         if self._chain is None:
             self.streams.setdefault(f"{key or self.key}/{stream}", []).extend(loads(to_ascii(entries_of(data))))
         elif entries_of(data):
@@ -261,7 +266,7 @@ class Turn:
         """Runs `function(idempotency_key)` and records its result, unless an earlier attempt of this job has. Returns the result.
 
         The result must be JSON of up to 1 MiB. A step that is interrupted before it's recorded runs again, with the same idempotency key.
-        A name can be used once per attempt, unless its step has failed.
+        A name can be used once per attempt, unless its step has failed. A change to the turn inside `function` raises RuntimeError.
         """
         with self._claim_step(name) as step:
             if recorded := step.recorded():
@@ -295,14 +300,18 @@ class Turn:
         if name in self._step_names:
             raise ValueError(f"the step {name!r} has already run in this attempt; give each step its own name, for example with a counter")
         self._step_names.add(name)
+        token = _enclosing_step.set((self, name))
         try:
             yield step
         except BaseException:  # including a cancellation, as by asyncio.timeout
             self._step_names.remove(name)  # so that the handler can retry it
             raise
+        finally:
+            _enclosing_step.reset(token)
 
     def _send_live(self, key: str, effect: Effect) -> None:
         key = _checked_key(key or self.key)
+        check_limits(effect, {})
         if self._chain is None:
             self.live_effects.append({"key": key, **loads(to_ascii(effect))})
         else:
@@ -327,9 +336,15 @@ class Turn:
         if self._has_left:
             raise RuntimeError("the response headers have been sent, so the turn can no longer be changed")
 
+    def _check_change(self) -> None:
+        self._check_open()
+        if (step := _enclosing_step.get()) and step[0] is self:
+            raise RuntimeError(f"the turn cannot be changed inside the step {step[1]!r}, because a retry skips the step and would lose "
+                               "the change; return the data from the step, and make the change afterwards")
+
     def _check_effect(self) -> None:
         """Without a turn, an effect that went through the API would be committed at once, even if the handler then failed."""
-        self._check_open()
+        self._check_change()
         if self._lacks_turn:
             raise RuntimeError("this request runs without a turn, so it cannot have effects or change items; use turn.call or ringside.send")
 
@@ -356,10 +371,12 @@ class Turn:
     def _add(self, effect: Effect) -> None:
         self._check_effect()
         effect = loads(to_ascii(effect))  # a copy, because the handler may change the data later
+        usage = check_limits(effect, self._usage)
         if self._chain and self.key and not is_plainly_valid(effect):
             self._join(effect)
         else:
             self.effects.append(effect)
+        self._usage = usage
 
     def _join(self, effect: Effect) -> None:
         """Makes the effect's API call now, so that the handler can catch a refusal. The call joins the turn."""
