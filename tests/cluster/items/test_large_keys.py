@@ -1,12 +1,15 @@
 """Keys with very many items: a call reads few of their rows, an erasure fails no request for another key, and the daemon stays within
 state.memory. With `-s`, the tests print their figures."""
 import collections
+import contextlib
+import socket
 import threading
 import time
 
 import pytest
 
 from items.item_case import MIB, Items, OwnDatabase, OwnFile, delete_range, not_on_citus, numbered, put
+from keyed import WAIT_SECONDS
 from senders import outcome, respond
 from support import sanitized
 from processes import anonymous_bytes
@@ -74,6 +77,22 @@ class Erasure:
     @pytest.mark.release_only
     def test_erasing_a_million_items_fails_no_request_for_another_key(self):
         self.erase_under_load(1_000_000)
+
+
+class SlowClients(OwnFile):
+    def test_responses_that_nobody_reads_are_limited_and_small_reads_continue(self):
+        self.begin()
+        items = self.new_items(names := numbered(15), "x" * MIB)
+        items.change(put("small"))
+        request = f"GET {items.path}?{'&'.join(f'name={name}' for name in names)} HTTP/1.1\r\nHost: localhost\r\n\r\n"
+        with contextlib.ExitStack() as open_sockets:
+            statuses = []
+            for _ in range(18):  # 17 responses of 15 MiB fit into 256 MiB
+                client = open_sockets.enter_context(socket.create_connection(("127.0.0.1", self.a.api_port), WAIT_SECONDS))
+                client.sendall(request.encode())
+                statuses.append(int(client.recv(12, socket.MSG_WAITALL)[9:]))
+            self.assertEqual((statuses, items.get("small")), ([200] * 17 + [503], b"x"))
+        self.wait(lambda: items.all(name=names).status == 200, "the memory of the closed connections is free")
 
 
 class File(Erasure, OwnFile):

@@ -286,6 +286,21 @@ class Errors(ItemSteps):
         self.assertEqual(items.one("PUT", name, data).status, 204)
         self.assertTrue(items.contents() == {name: data})
 
+    def test_content_that_a_reader_could_not_parse_or_decode_is_refused(self):
+        items = self.new_items()
+        for depth, status in (200, 204), (201, 400):
+            nested = "[" * depth + '"]\\"["' + "]" * depth  # brackets in a string don't count
+            self.assertEqual(items.one("PUT", "deep", nested, Content_Type="application/json").status, status)
+        self.assert_refused(items.all("POST", f'[{{"put": "deeper", "json": {nested}}}]'), 400, "bad_request", "deeper", "200")
+        self.assert_refused(items.one("PUT", "packed", b"x", Content_Encoding="gzip"), 400, "bad_request", "Content-Encoding")
+        self.assertEqual(items.names(), ["deep"])
+
+    def test_escaping_cannot_blow_up_a_page_or_its_link(self):
+        items, stem = self.new_items(), "é" * 511
+        items.change(put("binary", "\x01" * 1000), put("log", "\x1b[1m" + "t" * 100), put(stem + "a"), put(stem + "b"))
+        self.assertEqual([sorted(entry) for entry in items.read(end="m")["items"]], [["base64", "name", "type"], ["name", "text", "type"]])
+        self.assertEqual(items.names(prefix=stem, start=stem + " " + "é" * 512, end=stem + "é" * 512, limit=1), [stem + "a", stem + "b"])
+
     def test_a_key_and_a_name_are_limited_together(self):
         """Both are in one index entry. They are random, so that PostgreSQL can't compress it."""
         chance = random.Random(2)
