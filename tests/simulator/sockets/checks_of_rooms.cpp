@@ -512,7 +512,8 @@ class RoomJudge {
   bool has_cause(const Visit& visit, int code) {
     switch (code) {
       case WebSocket::no_close_frame:
-        return death_of_entry(visit) != forever ||
+        // An entry that has to drop a socket's messages aborts it, so that the client can't take them for handled.
+        return death_of_entry(visit) != forever || has_outlasted_drain(visit) ||
                (visit.is_mute && visit.ended > life_of(visit).begin + Visit::mute_time - 2s);
       case 1008: return has_response(visit, Script::refusal);
       case 1011: return has_response(visit, 500) || has_crashed_three_apps(visit);
