@@ -132,15 +132,14 @@ store::Answer<keys::ValuePtr> read_result(store::Sql& db, std::string_view key, 
 }
 
 store::Answer<std::vector<ListedStep>> list_steps(store::Sql& db, std::string_view key, keys::RepeatId job) {
-  static const std::string sql =
-      "SELECT name, CAST(length(result) AS bigint), expires" + of_job + " ORDER BY name";
+  static const std::string sql = "SELECT name, CAST(length(result) AS bigint), expires" + of_job;
   std::vector<ListedStep> steps;
   auto done = db.select(
       sql, {store::key_text(key), ring::slice_of(key), to_string(job)}, [&](const store::ResultRow& row) {
         steps.push_back({std::string(row.text(0)), row.number(1), row.time(2) + keys::tombstone_time});
       });
   if (!done) return std::move(done).error();
-  std::ranges::stable_sort(steps, {}, &ListedStep::recorded);
+  std::ranges::sort(steps, {}, [](const ListedStep& each) { return std::tie(each.recorded, each.name); });
   return steps;
 }
 
