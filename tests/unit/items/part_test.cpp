@@ -99,7 +99,8 @@ TEST_CASE("a turn's changes to items are limited in number and in size") {
   CHECK(ItemsType()
             .add_usage(used, to_operations(Changes(count, put_of("a", std::string(bytes, 'x')))))
             .empty());
-  CHECK_THAT(ItemsType().add_usage(used, keys::just(removal("a"))), Catch::Contains("at most 10000 changes"));
+  CHECK_THAT(ItemsType().add_usage(used, keys::just(removal("a"))),
+             Catch::Contains(bytes == 0 ? "at most 10000 changes" : "at most 16MiB"));
 }
 
 }  // namespace ringside::items::part_test
