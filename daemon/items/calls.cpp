@@ -35,10 +35,13 @@ bool ReadCall::join_turn(Overlay& overlay) {
   return open == service.with_turn(scope_.transaction_id, [&](keys::Transaction& turn) {
     if (turn.state != open) return;
     turn_items_ = turn.snapshot.parts.get<Items>();
-    const ItemsPtr latest = service.with_key(
-        turn.key, [&turn](const keys::Table& table) { return table.find(turn.key)->row.parts.get<Items>(); });
-    if (latest && latest->follows_from(version_of(turn_items_), scope_.transaction_id))
+    service.with_key(turn.key, [&](keys::Table& table) {
+      const ItemsPtr latest = table.find(turn.key)->row.parts.get<Items>();
+      const keys::Version seen = version_of(turn_items_);
+      if (!latest || !latest->follows_from(seen, scope_.transaction_id)) return;
+      if (latest->version() != seen) table.note_seen(turn.key, scope_.transaction_id, latest->version());
       turn.snapshot.parts.set(turn_items_ = latest);
+    });
 
     if (turn_items_)
       for (const auto& commit : turn_items_->unstored) overlay.add(commit->changes);

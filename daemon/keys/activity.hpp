@@ -11,6 +11,7 @@
 // response that an earlier attempt of a request has left. A *foreign* change is one made by another member.
 #pragma once
 
+#include <algorithm>
 #include <utility>
 
 #include "daemon/keys/output_gate.hpp"
@@ -64,7 +65,10 @@ struct TurnQueue {
     Changed changed = Changed::no;
     bool was_read_by_api = false;  // the app has read the value by GET /v1/state while serving this request
     bool is_released = false;      // the key has been released, which only a long poll can outlast
+    Version saw_later{};  // a version after `saw` of which the request has read a part (Table::note_seen())
 
+    // The latest version that the response may reveal, and so has to wait for.
+    [[nodiscard]] Version depends_on() const { return std::max(saw, saw_later); }
     // Whether this request is listed in a call's chain of callers (Access::callers).
     [[nodiscard]] bool is_one_of_callers(std::string_view callers) const {
       return is_caller(transaction_id, callers);

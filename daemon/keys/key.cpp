@@ -205,8 +205,8 @@ Committed Key::commit(AccessId id, const Change* change, Now now, KeyContext& co
     }
   } else if (run.is_stale) {
     committed = Committed::changed;
-  } else if (has_unstored() && run.saw.count() > stored.count()) {
-    activity->gate.hold(run.saw, id);
+  } else if (has_unstored() && run.depends_on().count() > stored.count()) {
+    activity->gate.hold(run.depends_on(), id);
     committed = Committed::waits;
   }
   give_turns(now, context);
@@ -561,7 +561,8 @@ void Key::drop_changes(const Row& found, CommitResult result, const std::string&
                        KeyContext& context) {
   activity->writes.forget_tried_versions();
   fail_waiting_responses(result, cause, context);
-  for (auto& run : activity->queue.running) run.is_stale = run.is_stale || run.saw.count() > stored.count();
+  for (auto& run : activity->queue.running)
+    run.is_stale = run.is_stale || run.depends_on().count() > stored.count();
   activity->repeats.drop_unstored();
   // Ownership 0 forces a new read, because another member may also be serving the key.
   take(found, 0, now, context);

@@ -166,6 +166,12 @@ void Table::note_read_by_api(std::string_view name, std::string_view callers) {
       run.was_read_by_api = run.was_read_by_api || run.is_one_of_callers(callers);
 }
 
+void Table::note_seen(std::string_view name, std::uint64_t transaction_id, Version version) {
+  if (Key* const key = find(name); key != nullptr && key->activity)
+    for (auto& run : key->activity->queue.running)
+      if (run.transaction_id == transaction_id) run.saw_later = version;
+}
+
 void Table::mark_stale(std::string_view name, std::uint64_t transaction_id) {
   Key* const key = find(name);
   if (key == nullptr || !key->activity) return;

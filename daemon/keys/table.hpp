@@ -59,6 +59,8 @@ class Table {
   [[nodiscard]] std::vector<Event> take_events() { return std::exchange(context_.events, {}); }
   // Records that the app has read the value by GET /v1/state, for the running accesses listed in `callers`.
   void note_read_by_api(std::string_view key, std::string_view callers);
+  // Call when a running request reads a part of a later version than it began with. Its response then waits until that version is stored.
+  void note_seen(std::string_view key, std::uint64_t transaction_id, Version);
   // Call when a running request has found that the store is ahead of what it saw. Its response is then treated
   // like a conflict, and the row is read again.
   void mark_stale(std::string_view key, std::uint64_t transaction_id);

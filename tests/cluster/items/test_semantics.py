@@ -181,6 +181,18 @@ class Turns(ItemSteps):
         self.assertEqual(call(turn.request.host, "POST", route(items.key), **turn.request.chain).status, 200)
         self.assertEqual((turn.items.names(), turn.end(put("outer")).status, items.names()), (["a", "nested"], 200, ["a", "nested", "outer"]))
 
+    def test_a_response_waits_until_the_nested_change_that_its_turn_has_read_is_stored(self):
+        items = self.new_items(["a"])
+        turn = OpenTurn(self, items.key)
+        self.apps.handlers[items.key] = respond(put("nested"))
+        with self.locked(items.key):
+            nested = self.in_background(lambda: call(turn.request.host, "POST", route(items.key), **turn.request.chain))
+            self.wait(lambda: turn.items.get("nested"), "the turn sees the change")
+            turn.respond()
+            following = OpenTurn(self, items.key)
+            self.assertEqual((items.names(), turn.response.done()), (["a"], False))
+        self.assertEqual([each.result(WAIT_SECONDS).status for each in (nested, turn.response)] + [following.end().status], [200] * 3)
+
     def test_a_turn_that_erases_its_key_sees_no_items_and_cannot_put_any(self):
         for effects, expected in ([], (200, None)), ([put("new")], (409, "state_changed")):
             items = self.new_items(["a"])

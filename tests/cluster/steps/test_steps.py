@@ -128,12 +128,11 @@ class Records(Jobs):
         seen = []
 
         def handler(job):
-            seen.append(step(job, "first").status)
-            self.record(job, "first")
+            seen.append((step(job, "first").status, step(job, "first", "PUT", b"1").status))  # the cancellation may abort a later run
 
         self.send_from(key := self.key(handler=handler), key, b"job", Ringside_Every="1s", Ringside_Delay="1ms", Ringside_Name="tick")
         self.wait(lambda: len(seen) >= 2, "the schedule has run twice")
-        self.assertEqual((cancel(self.a, key, "tick").status, seen[:2]), (204, [404, 404]))
+        self.assertEqual((cancel(self.a, key, "tick").status, seen[:2]), (204, [(404, 204)] * 2))
 
     def test_an_erasure_deletes_the_steps_of_its_key_only(self):
         erased, kept = self.key(), self.key()
