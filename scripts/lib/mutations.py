@@ -118,7 +118,7 @@ STATE_MUTATIONS = [
     ("a call is not recorded with its change", "key.cpp", "if (change.call) row.calls =", "if (false) row.calls ="),
     ("each change gives the value a new version", "key.cpp",
      "  row.version = draft.version;", "  row.value_version = row.version = draft.version;"),
-    ("answers leave before what they have seen is stored", "key.cpp", "has_unstored() && run.saw.count() > stored.count()", "false"),
+    ("answers leave before what they have seen is stored", "key.cpp", "has_unstored() && run.depends_on().count() > stored.count()", "false"),
     ("who gives up keeps others waiting", "key.cpp", "remove(id);\n  give_turns(", "remove(id);\n  if (false) give_turns("),
     ("requests that wait for a failed read hear nothing", "key.cpp",
      "is_down_for(hash);\n    if (!next.unchecked) context.events.emplace_back(Refused{next.id});", "is_down_for(hash);"),
