@@ -16,6 +16,7 @@ import functools
 import os
 import pathlib
 import re
+import select
 import shutil
 import subprocess
 import tempfile
@@ -184,6 +185,8 @@ class Shell:
         self.count = 0
         self.fd = child_end
         self.run("set -m; shopt -s expand_aliases; ip link set lo up")
+        bash = pathlib.Path(f"/proc/{self.child.pid}/task/{self.child.pid}/children").read_text(encoding="ascii")
+        self.bash = os.pidfd_open(int(bash))
 
     def run(self, command, timeout=180):
         """Exit code and output of one command; its background processes continue. 124: it took too long, and the shell has
@@ -205,6 +208,11 @@ class Shell:
     def close(self):
         self.child.kill()
         self.child.wait()
+        # The namespace's processes are killed after that, and could still write to the folder. Its first process exits last.
+        exited = select.poll()
+        exited.register(self.bash, select.POLLIN)
+        exited.poll()
+        os.close(self.bash)
         self.child.stdin.close()
         self.answers.close()
         shutil.rmtree(self.folder)

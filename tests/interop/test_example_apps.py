@@ -231,6 +231,8 @@ class Whiteboard(ExampleApp):
 
     def fire_alarm(self):
         self.wait(self.alarms, "a visitor who left has set the alarm")
+        self.wait(lambda: [each.get("name") for each in self.api("/v1/messages?key=board:b").json()["messages"]] == ["alarm"],
+                  "no close event is left that would postpone it")
         self.entry.get("/v1/state/board:b", method="PUT", body="0", headers={"Ringside-Alarm": "0s"})
         self.wait(lambda: not self.alarms(), "the alarm has been handled")
 
