@@ -66,6 +66,7 @@ void Clients::make_load() {
   for (const auto& feature : cluster_.feature_work()) feature->begin_load();
   if (plan_.has_only_sockets) return sleep(Plan::load_ends - now());
   meet_faults();
+  if (plan_.faults.empty() && plan_.has(Work::timed_messages)) begin_at(now(), 1, &Clients::cancel_when_due);
   for (const auto& feature : cluster_.feature_work()) feature->prepare_plan_keys();
 
   struct Choice {

@@ -94,6 +94,7 @@ class Clients {
 
   // Stories about messages (stories_of_messages.cpp).
   void withdraw_message(const std::string& key);
+  void cancel_when_due(const std::string& key);
   void repeat_message(const std::string& key);
   void cancel_in_turn(const std::string& key);
   void refuse_message(const std::string& key);

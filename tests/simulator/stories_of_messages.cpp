@@ -42,6 +42,20 @@ void Clients::withdraw_message(const std::string& key) {
     first.promise = Operation::Promise::never_arrives;
 }
 
+// The timer fires for a message whose cancellation is still waiting for a locked row. The next message isn't due yet.
+void Clients::cancel_when_due(const std::string& key) {
+  Operation& first = history_.add({.kind = Operation::Kind::message, .key = key, .delay = 1s});
+  const Call& sent = send(first);
+  if (!sent.response.is_success()) return;
+  first.promise = Operation::Promise::none;
+  send(history_.add({.kind = Operation::Kind::message, .key = key, .delay = 5s}));
+  sleep(first.began + 850ms - now());
+  cluster_.server().obstacles[key] = keys::Obstacle::locked;
+  start([this, key, path = message_path(sent)] { call({key}, {"DELETE", path}); });
+  sleep(350ms);
+  cluster_.server().obstacles.erase(key);
+}
+
 // If its first deliveries fail, the message misses some of its times.
 void Clients::repeat_message(const std::string& key) {
   const Script script{.takes = 200ms, .failing_runs = rng_.chance(1, 2) ? 2 : 0};
