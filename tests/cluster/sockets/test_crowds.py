@@ -2,6 +2,7 @@
 import contextlib
 import signal
 import threading
+import time
 
 import pytest
 
@@ -59,7 +60,10 @@ class Crowds(OwnRooms):
 
     def test_the_backlog_of_a_client_that_has_left_does_not_delay_its_close(self):
         self.start()
-        key, free = self.blocked_room()
+        free = threading.Event()
+        self.addCleanup(free.set)
+        # The entry spends two seconds on such a backlog. Without a cost per message, a fast machine gets through most of it.
+        key = self.room(message=lambda request: free.wait() and time.sleep(0.002))
         client = self.connect(key)
         client.send(*["m"] * 20000)
         self.wait_for_messages(1)
