@@ -15,7 +15,7 @@
 #include <deque>
 #include <thread>
 
-#include "daemon/key_service/fair_queue.hpp"
+#include "daemon/base/fair_queue.hpp"
 #include "daemon/key_service/key_service.hpp"
 #include "daemon/key_service/store_health.hpp"
 
@@ -152,9 +152,9 @@ class ServerThreads {
 
   std::mutex mutex_;
   std::condition_variable has_queries_, has_stopped_, has_backlog_;
-  std::deque<Query> queries_;  // for the maintenance thread
-  FairQueue<Query> reads_{limits::store_reads_per_key, limits::store_reads};
-  store::Failure connect_failure_;  // the failure that set reconnect_at_
+  std::deque<Query> queries_;                       // for the maintenance thread
+  FairQueue<std::pair<std::string, Query>> reads_;  // for the reader, with their keys, which take turns
+  store::Failure connect_failure_;                  // the failure that set reconnect_at_
 
   std::vector<std::thread> threads_;
   std::vector<std::thread> extra_writers_;  // guarded by mutex_ until stop()

@@ -162,8 +162,9 @@ void ServerThreads::add_read(Query query, std::string_view key) {
         query(store::Failure{trouble.empty() ? "it is not responding to reads" : trouble}));
   }
   std::unique_lock lock(mutex_);
-  const bool has_room = reads_.has_room(key);
-  if (has_room) reads_.push(key, std::move(query));
+  const bool has_room =
+      reads_.waiting() < limits::store_reads && reads_.waiting(key) < limits::store_reads_per_key;
+  if (has_room) reads_.push(key, {std::string(key), std::move(query)});
   lock.unlock();
   if (has_room) return service_.to_read[id_].add(1);  // any shard wakes the reader
   static_cast<void>(
@@ -172,7 +173,10 @@ void ServerThreads::add_read(Query query, std::string_view key) {
 
 std::optional<ServerThreads::Query> ServerThreads::take_read() {
   const std::lock_guard lock(mutex_);
-  return reads_.pop();
+  auto read = reads_.pop();
+  if (!read) return std::nullopt;
+  reads_.release(read->first);  // the reader runs one query at a time, so there are no slots to count
+  return std::move(read->second);
 }
 
 // A query that fails only fails its own request, unless other reads don't work either.

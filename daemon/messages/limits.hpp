@@ -12,7 +12,8 @@ namespace ringside::limits {
 
 inline constexpr std::size_t message_bytes = 256 * 1024;  // largest message body
 inline constexpr std::size_t message_target_bytes = 2048;
-inline constexpr std::size_t message_field_bytes = 256;     // longest name, Content-Type or failure cause
+inline constexpr std::size_t message_field_bytes = 256;  // longest name, Content-Type or failure cause
+inline constexpr std::size_t queue_name_bytes = 128;
 inline constexpr std::size_t message_context_bytes = 1024;  // longest tracestate, and longest baggage
 inline constexpr std::size_t turn_messages = 1000;  // most messages that one turn sends, cancels or retries
 // Most messages in one key's outbox, not counting dead letters, and their total memory. Every change to an

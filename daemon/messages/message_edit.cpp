@@ -52,6 +52,21 @@ std::optional<api::Problem> read_options(const worker::Context& context, const S
   return std::nullopt;
 }
 
+std::optional<api::Problem> read_queue(const Send& send, Message& message) {
+  const auto named = send.arguments.get(option::queue);
+  message.queue = named ? std::string(*named) : default_queue(message.target);
+  if (!named) return std::nullopt;
+  const auto is_allowed = [](char c) { return c > ' ' && c < 0x7f && c != '*'; };
+  if (named->empty() || named->size() > limits::queue_name_bytes || !std::ranges::all_of(*named, is_allowed))
+    return bad_request_error(
+        send.arguments.name_of(option::queue) + " must be 1 to " + std::to_string(limits::queue_name_bytes) +
+        " ASCII characters without spaces or *, such as export:acme, not " + quote(*named));
+  if (named->starts_with(own_queue_prefix))
+    return bad_request_error(send.arguments.name_of(option::queue) + " cannot begin with " +
+                             quote(own_queue_prefix) + ", which is reserved");
+  return std::nullopt;
+}
+
 std::optional<api::Problem> read_times(const Send& send, WallTime now, Message& message) {
   const auto delay = send.arguments.get(option::delay), every = send.arguments.get(option::every);
   auto due = delay ? worker::parse_alarm(*delay, now) : now;
@@ -115,7 +130,7 @@ void inherit_trace_context(MessageOptions& options, const http::RequestHead& hea
 
 Result<Message, api::Problem> read_message(const worker::Context& context, const Send& send) {
   for (const api::Option& each : {api::content_type, option::delay, option::every, option::cron, option::name,
-                                  option::max_attempts, option::on_dead})
+                                  option::max_attempts, option::on_dead, option::queue})
     if (auto fault = send.arguments.check(each, limits::message_field_bytes))
       return bad_request_error(std::move(*fault));
   Message message{.id = {},
@@ -132,6 +147,7 @@ Result<Message, api::Problem> read_message(const worker::Context& context, const
     return api::Problem{.code = api::Code::bad_key,
                         .detail = "the key belongs to an actor, and actors cannot receive messages",
                         .remedy = "Register a reminder for the actor instead."};
+  if (auto problem = read_queue(send, message)) return *problem;
   if (auto problem = read_options(context, send, message)) return *problem;
   if (auto problem = read_times(send, context.key_service->now().wall, message)) return *problem;
   return message;

@@ -67,6 +67,7 @@ Message on_dead_message(const std::string& key, const Message& dead, Rng& rng) {
                  .receiver = key,
                  .name = dead.notice_name(),
                  .target = dead.options().on_dead,
+                 .queue = default_queue(dead.options().on_dead),
                  .body = keys::Value::make(body, "application/json"),
                  .trace = dead.trace,
                  .due = dead.attempts.last};

@@ -34,7 +34,8 @@ const store::TableSchema message_table({
                 {"every", Type::number},
                 {"failures", Type::number},
                 {"failing_since", Type::number},
-                {.name = "cause", .type = Type::text, .constraint = ""}},
+                {.name = "cause", .type = Type::text, .constraint = ""},
+                {"queue", Type::sorted_text}},
     .primary_key = {"key", "slice", "number"},
     .indexes = {{"ringside_messages_id", "(id)"},
                 {"ringside_messages_failing", "(key, slice, number, due, failures) WHERE failures > 0"}},
@@ -76,6 +77,7 @@ KeyedMessage message_from_row(const store::ResultRow& row) {
                   .receiver = store::key_of(row.text(5)),
                   .name = store::key_of(row.text(4)),
                   .target = std::string(target),
+                  .queue = store::key_of(row.text(12)),
                   .body = keys::Value::make(rest, type),
                   .trace = std::string(take_until(context, ' ')),
                   .has_sender = flags.find('s') != flags.npos,
@@ -99,10 +101,11 @@ KeyedMessage message_from_row(const store::ResultRow& row) {
 
 void insert_message(const Message& message, store::PartRows& rows) {
   const auto text = [&rows](std::string_view raw) { return rows.keep(store::key_text(raw)); };
-  rows.insert(message_table, {message.number, rows.keep(to_string(message.id)), text(message.name),
-                              text(message.receiver), store::Bytes{rows.keep(request_column(message))},
-                              store::millis(message.due), message.every.count(), message.failures,
-                              store::millis(message.failing_since), text(message.cause)});
+  rows.insert(
+      message_table,
+      {message.number, rows.keep(to_string(message.id)), text(message.name), text(message.receiver),
+       store::Bytes{rows.keep(request_column(message))}, store::millis(message.due), message.every.count(),
+       message.failures, store::millis(message.failing_since), text(message.cause), text(message.queue)});
 }
 
 class MessageTables final : public store::PartTables {
@@ -274,7 +277,7 @@ store::Answer<store::Page<KeyedMessage>> list_messages(store::Sql& db, const Mes
   const bool is_of_key = !scan.key.empty();
   const std::string sql =
       "SELECT key, slice, number, id, name, receiver, substr(request, 1, 4096), due, every, failures, "
-      "failing_since, cause FROM ringside_messages WHERE " +
+      "failing_since, cause, queue FROM ringside_messages WHERE " +
       std::string(is_of_key ? "key = $1 AND slice = $2 AND number > $3"
                             : "(key, slice, number) > ($1, $2, $3)") +
       " AND key < $4 " + (scan.only_failed ? "AND failures > 0 " : "") +

@@ -34,6 +34,7 @@ api::Json message_json(const KeyedMessage& keyed, const MessageStates& states) {
   // token.
   if (!message.target.empty())
     json["path"] = options.event.empty() ? message.target : std::string(message.path());
+  json["queue"] = message.queue;
   if (!message.name.empty()) json["name"] = message.name;
   if (!message.is_dead()) json["due"] = rfc3339(message.due_since());
   if (message.every != Millis::zero()) json["every"] = print_duration(message.every);

@@ -124,6 +124,7 @@ keys::Change change_to(Document document, const std::string& key, const keys::St
           .message = messages::Message{.id = keys::delivery_id(each.due(), key, rng),
                                        .receiver = key,
                                        .name = std::string(reminder_prefix) + each.name,
+                                       .queue = std::string(messages::reminder_queue),
                                        .body = body,
                                        .due = each.due(),
                                        .failures = each.failures}});

@@ -18,6 +18,13 @@ std::int64_t take_next_number(std::string_view& text) {
 
 }  // namespace
 
+std::string default_queue(std::string_view target) {
+  take_prefix(target, "/");
+  const std::string_view segment =
+      target.substr(0, std::min(target.find_first_of("/?"), limits::queue_name_bytes));
+  return std::string(segment.empty() || segment.starts_with(own_queue_prefix) ? "default" : segment);
+}
+
 std::string to_string(const Attempts& attempts) {
   std::string text = std::to_string(static_cast<int>(attempts.poison_status));
   for (const std::int64_t number : {attempts.runs, attempts.crashes, attempts.without_handler.count(),
@@ -125,6 +132,7 @@ Message alarm_of(std::string_view key, WallTime time, const keys::ValuePtr& alar
   Message alarm{.id = alarm_id(time),
                 .receiver = std::string(key),
                 .name = std::string(alarm_name),
+                .queue = std::string(alarm_queue),
                 .trace = std::string(take_until(rest, '\n')),
                 .due = time};
   if (rest.empty()) return alarm;

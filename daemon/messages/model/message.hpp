@@ -15,6 +15,13 @@ namespace ringside::messages {
 
 inline constexpr std::string_view alarm_name = "alarm", notice_prefix = "dead:";
 
+// The queues of messages that ringside makes itself. An app can't choose a name with this prefix, and can't limit them.
+inline constexpr std::string_view own_queue_prefix = "ringside:", alarm_queue = "ringside:alarms",
+                                  reminder_queue = "ringside:reminders";
+
+// The queue of a message that names none: the first segment of its path, or "default" for the path /.
+[[nodiscard]] std::string default_queue(std::string_view target);
+
 // Settings that few messages use. An empty or zero field is unset.
 struct MessageOptions {
   std::string cron{};                   // a cron expression (calendar/cron.hpp)
@@ -65,6 +72,7 @@ struct Message {
   std::string receiver{}, name{};  // `name` is empty for an unnamed message
   // Path and query of the POST; empty for an alarm, or if an adapter delivers the message.
   std::string target{};
+  std::string queue{};       // never empty. Queues take turns, and may have limits
   keys::ValuePtr body{};     // with its Content-Type; null only for an alarm
   std::string trace{};       // the W3C traceparent of the span that sent the message; may be empty
   bool has_sender = false;   // the message was sent by a turn of the outbox's key

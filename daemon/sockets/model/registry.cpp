@@ -17,6 +17,7 @@ namespace ringside::sockets {
 namespace {
 
 constexpr std::size_t closes_at_once = 32;
+constexpr std::string_view event_queue = "ringside:sockets";
 constexpr std::array<std::string_view, 4> socket_event_words{"open", "message", "close", "resume"};
 
 std::size_t socket_bytes(const Socket& socket) {
@@ -486,6 +487,7 @@ messages::Message& SocketRegistryEdit::add_message(const Socket& socket, const S
   messages::Message message{.id = keys::delivery_id(now, key, rng),
                             .receiver = key,
                             .target = socket.target,
+                            .queue = std::string(event_queue),
                             .body = std::move(body),
                             .due = now};
   message.set_options({.event = to_string(event)});

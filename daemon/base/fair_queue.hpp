@@ -1,0 +1,168 @@
+// Shares a limited number of slots among competing flows of work, such as queues of jobs, keys or kinds of request. It
+// is used wherever work has to wait for a shared resource (decisions/0126). Pure, and not thread-safe.
+//
+// A free slot goes to the flow that holds the fewest, and flows that hold equally many take turns. This is max-min
+// fairness (Demers, Keshav and Shenker, "Analysis and Simulation of a Fair Queueing Algorithm", 1989), applied to slots
+// instead of bytes, so we don't need to know how long a piece of work will take. Within a flow, entries are FIFO.
+//
+// Running work can't be preempted, so a flow with long-running work could still keep everybody waiting. The reserve
+// prevents that: its slots only go to flows that hold none.
+#pragma once
+
+#include <cstdint>
+#include <limits>
+#include <list>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "daemon/base/assert.hpp"
+
+namespace ringside {
+
+struct FairLimits {
+  static constexpr std::size_t none = std::numeric_limits<std::size_t>::max();
+
+  std::size_t slots = none;     // for all flows together
+  std::size_t reserve = 0;      // further slots, at most one per flow
+  std::size_t per_flow = none;  // most slots that one flow may hold, unless set_flow_limit() overrides it
+};
+
+// A flow exists only while it holds a slot or has waiting entries, so idle flows cost nothing. The owner limits how many
+// entries wait. Each function takes O(log flows) time, and accepts anything as a flow's name that converts to Name.
+template <class Entry, class Name = std::string>
+class FairQueue {
+  struct Flow;
+  using Flows = std::map<Name, Flow, std::less<>>;
+
+ public:
+  // Identifies a waiting entry, until it is popped or removed.
+  struct Ticket {
+    typename Flows::iterator flow;
+    typename std::list<Entry>::iterator entry;
+  };
+
+  explicit FairQueue(FairLimits limits = {}) : limits_(limits) {}
+  FairQueue(const FairQueue&) = delete;
+  FairQueue& operator=(const FairQueue&) = delete;
+
+  // Takes a slot for the flow, unless none is free or a waiting entry could have it. Each slot counts `cost` times when
+  // flows are compared, so a flow with a cost of 8 gets an eighth of what a competing flow gets, but never nothing.
+  [[nodiscard]] bool try_acquire(const auto& name, std::size_t cost = 1) {
+    const bool has_slot = running_ < limits_.slots;
+    if ((!has_slot && running_ - limits_.slots >= limits_.reserve) || can_pop()) return false;
+    const auto flow = find_or_add(name, cost);
+    Flow& found = flow->second;
+    if (!found.waiting.empty() || found.running >= found.limit || (!has_slot && found.running > 0))
+      return false;
+    ++found.running;
+    ++running_;
+    return true;
+  }
+
+  // Queues an entry. It may be able to start at once, so call pop() afterwards unless try_acquire() has just failed.
+  Ticket push(const auto& name, Entry entry, std::size_t cost = 1) {
+    const auto flow = find_or_add(name, cost);
+    auto& waiting = flow->second.waiting;
+    waiting.push_back(std::move(entry));
+    ++waiting_;
+    if (waiting.size() == 1) reschedule(flow);
+    return {flow, std::prev(waiting.end())};
+  }
+
+  void remove(Ticket ticket) {
+    auto& waiting = ticket.flow->second.waiting;
+    waiting.erase(ticket.entry);
+    --waiting_;
+    if (waiting.empty()) reschedule(ticket.flow);
+  }
+
+  [[nodiscard]] bool can_pop() const {
+    if (ready_.empty()) return false;
+    const bool holds_none = ready_.begin()->second->second.running == 0;
+    return running_ < limits_.slots || (holds_none && running_ - limits_.slots < limits_.reserve);
+  }
+
+  // Gives a slot to the entry whose turn it is, and returns it. nullopt: no entry can start now.
+  [[nodiscard]] std::optional<Entry> pop() {
+    if (!can_pop()) return std::nullopt;
+    const auto flow = ready_.begin()->second;
+    std::optional<Entry> entry = std::move(flow->second.waiting.front());
+    flow->second.waiting.pop_front();
+    --waiting_;
+    ++flow->second.running;
+    ++running_;
+    flow->second.turn = ++last_turn_;
+    reschedule(flow);
+    return entry;
+  }
+
+  // Returns one of the flow's slots. Call pop() afterwards.
+  void release(const auto& name) {
+    const auto flow = flows_.find(name);
+    RINGSIDE_ASSERT(flow != flows_.end() && flow->second.running > 0);
+    --flow->second.running;
+    --running_;
+    reschedule(flow);
+  }
+
+  // The next two functions take no slot away. Call pop() after raising a limit.
+  void set_slots(std::size_t slots, std::size_t reserve) {
+    limits_.slots = slots;
+    limits_.reserve = reserve;
+  }
+  // Overrides FairLimits::per_flow for as long as the flow exists. Does nothing if it doesn't. `limit` is at least 1.
+  void set_flow_limit(const auto& name, std::size_t limit) {
+    const auto flow = flows_.find(name);
+    if (flow != flows_.end() && std::exchange(flow->second.limit, limit) != limit) reschedule(flow);
+  }
+
+  [[nodiscard]] std::size_t waiting() const { return waiting_; }
+  [[nodiscard]] std::size_t running() const { return running_; }  // the slots that are taken
+  [[nodiscard]] std::size_t waiting(const auto& name) const {
+    const auto flow = flows_.find(name);
+    return flow == flows_.end() ? 0 : flow->second.waiting.size();
+  }
+  [[nodiscard]] std::size_t running(const auto& name) const {
+    const auto flow = flows_.find(name);
+    return flow == flows_.end() ? 0 : flow->second.running;
+  }
+  [[nodiscard]] bool empty() const { return flows_.empty(); }
+
+ private:
+  using Rank =
+      std::pair<std::size_t, std::uint64_t>;  // the cost of the slots that a flow holds, and its turn
+
+  struct Flow {
+    std::size_t cost, limit;
+    std::uint64_t turn;  // increases whenever the flow is served, which moves it behind its equals
+    std::size_t running = 0;
+    std::list<Entry> waiting{};
+    std::optional<Rank> rank{};  // set while the flow is in ready_
+  };
+
+  typename Flows::iterator find_or_add(const auto& name, std::size_t cost) {
+    const auto at = flows_.lower_bound(name);
+    if (at != flows_.end() && at->first == name) return at;
+    return flows_.emplace_hint(at, name, Flow{cost, limits_.per_flow, ++last_turn_});
+  }
+
+  // Call after changing a flow. This may remove it.
+  void reschedule(typename Flows::iterator at) {
+    Flow& flow = at->second;
+    if (flow.rank) ready_.erase(*std::exchange(flow.rank, std::nullopt));
+    if (flow.waiting.empty() && flow.running == 0) return void(flows_.erase(at));
+    if (flow.waiting.empty() || flow.running >= flow.limit) return;
+    ready_.emplace(flow.rank.emplace(flow.running * flow.cost, flow.turn), at);
+  }
+
+  FairLimits limits_;
+  Flows flows_;
+  std::map<Rank, typename Flows::iterator>
+      ready_;  // the flows that have waiting entries and are below their limit
+  std::size_t running_ = 0, waiting_ = 0;
+  std::uint64_t last_turn_ = 0;
+};
+
+}  // namespace ringside
