@@ -76,6 +76,7 @@ std::optional<cctz::time_zone> find_zone(const std::string& name) {
 struct Cron {
   std::array<CronValues, cron_fields.size()> values{};
   bool takes_either_day = false;  // a day only has to match the day of the month or the day of the week
+  bool has_fixed_times = true;    // it matches a time only once, even if the clock is set back
   cctz::time_zone zone{};
 
   // Whether the expression matches this date.
@@ -91,14 +92,82 @@ struct Cron {
     const auto& [minutes, hours, days, months, weekdays] = values;
     return minutes[static_cast<std::size_t>(time.minute())] && hours[static_cast<std::size_t>(time.hour())];
   }
+
+  // Returns the first match after `after`, in the order of the local times that begin at `from`.
+  [[nodiscard]] std::optional<WallTime> search(WallTime from, WallTime after) const {
+    constexpr int most_years = 40;  // longest gap until 29 February falls on the same weekday again
+    const cctz::civil_minute start(local_time(from));
+    for (cctz::civil_day day(start); day.year() <= start.year() + most_years; ++day) {
+      if (!matches_day(day)) continue;
+      for (auto local = std::max<cctz::civil_minute>(day, start); cctz::civil_day(local) == day; ++local) {
+        if (!matches_time_of_day(local)) continue;
+        const auto found = zone.lookup(local);
+        const bool is_second_pass = found.kind == found.REPEATED && !has_fixed_times && from >= found.trans;
+        const WallTime time = found.kind == found.SKIPPED ? found.trans
+                              : is_second_pass            ? found.post
+                                                          : found.pre;
+        if (time > after) return time;
+      }
+    }
+    return std::nullopt;
+  }
+  [[nodiscard]] cctz::civil_second local_time(WallTime time) const {
+    return cctz::convert(std::chrono::floor<std::chrono::seconds>(time), zone);
+  }
 };
 
-Result<Cron, std::string> parse_cron(std::string_view expression) {
+constexpr std::pair<std::string_view, std::string_view> cron_shorthands[] = {
+    {"@hourly", "0 * * * *"},  {"@daily", "0 0 * * *"},  {"@midnight", "0 0 * * *"}, {"@weekly", "0 0 * * 0"},
+    {"@monthly", "0 0 1 * *"}, {"@yearly", "0 0 1 1 *"}, {"@annually", "0 0 1 1 *"}};
+
+Result<std::vector<std::string>, std::string> fields_of_shorthand(const std::string& word) {
+  for (const auto& [name, fields] : cron_shorthands)
+    if (word == name) return split(fields, ' ');
+  if (word == "@every")
+    return std::string(
+        "@every is not supported; for a fixed interval, use the option every (Ringside-Every)");
+  if (word == "@reboot")
+    return std::string("@reboot is not supported; have the app send a job without a schedule when it starts");
+  return quote(word) + " must be @hourly, @daily, @midnight, @weekly, @monthly, @yearly or @annually";
+}
+
+// Whether the last word of an expression is a field rather than a zone. Quartz also has `?`, `L` and `MON#2`.
+bool looks_like_field(std::string_view word) {
+  const auto name = word.substr(0, word.find_first_of(",-/#"));
+  return word.find_first_of("0123456789*?") == 0 || name == "L" || cron_fields.back().value_of(name);
+}
+
+// Returns the five fields and the zone.
+Result<std::vector<std::string>, std::string> words_of_cron(std::string_view expression) {
   std::vector<std::string> words = split(expression, ' ');
   std::erase(words, "");
-  if (words.size() == cron_fields.size()) words.emplace_back("UTC");
-  if (words.size() != cron_fields.size() + 1 || words.back().front() < 'A')
+  if (!words.empty() && words.front().starts_with('@')) {
+    auto fields = fields_of_shorthand(words.front());
+    if (!fields) return fields;
+    if (words.size() > 2 || (words.size() == 2 && looks_like_field(words.back())))
+      return words.front() + " can only be followed by a zone, as in '@daily Europe/Berlin'";
+    fields->push_back(words.size() == 2 ? words.back() : "UTC");
+    return fields;
+  }
+  if (words.size() == cron_fields.size() || (!words.empty() && looks_like_field(words.back())))
+    words.emplace_back("UTC");
+  const std::size_t fields = words.empty() ? 0 : words.size() - 1;
+  if ((fields == 6 || fields == 7) && looks_like_field(words.front()) && looks_like_field(words[fields - 1]))
+    return quote(expression) + " has " + (fields == 6 ? "six" : "seven") +
+           " fields, but must have five fields, from the minute to the day of the week; leave out the "
+           "seconds "
+           "and the year, and write * instead of ?";
+  if (fields != cron_fields.size() || words.back().front() < 'A' ||
+      words.front().find('=') != std::string::npos)
     return quote(expression) + " must have five fields and an optional zone, as in '0 2 * * * Europe/Berlin'";
+  if (std::ranges::count(words, "?") > 0) return quote(expression) + " has Quartz's ?; write * instead";
+  return words;
+}
+
+Result<Cron, std::string> parse_cron(std::string_view expression) {
+  const auto found = words_of_cron(expression);
+  if (!found) return found.error();
+  const std::vector<std::string>& words = *found;
   Cron cron{.takes_either_day = !words[2].starts_with('*') && !words[4].starts_with('*')};
   for (std::size_t i = 0; i < cron_fields.size(); ++i)
     for (const std::string& item : split(words[i], ','))
@@ -106,6 +175,8 @@ Result<Cron, std::string> parse_cron(std::string_view expression) {
         return "the " + std::string(field.what) + " " + quote(words[i]) +
                " must be a list of *, N or N-M, each with an optional /STEP, and with numbers from " +
                std::to_string(field.least) + " to " + std::to_string(field.most);
+  cron.has_fixed_times =
+      !words[0].starts_with('*') && !words[1].starts_with('*') && cron.values[1].count() < 24;
   const auto zone = find_zone(words.back());
   if (!zone)
     return "this host has no time zone " + quote(words.back()) +
@@ -117,20 +188,14 @@ Result<Cron, std::string> parse_cron(std::string_view expression) {
 }  // namespace
 
 Result<WallTime, std::string> next_time(std::string_view expression, WallTime after) {
-  constexpr int most_years = 40;  // longest gap until 29 February falls on the same weekday again
   const auto cron = parse_cron(expression);
   if (!cron) return cron.error();
-  const cctz::civil_minute start(cctz::convert(std::chrono::floor<std::chrono::seconds>(after), cron->zone));
-  for (cctz::civil_day day(start); day.year() <= start.year() + most_years; ++day) {
-    if (!cron->matches_day(day)) continue;
-    for (auto local = std::max<cctz::civil_minute>(day, start); cctz::civil_day(local) == day; ++local) {
-      if (!cron->matches_time_of_day(local)) continue;
-      const auto found = cron->zone.lookup(local);
-      const WallTime time = found.kind == found.SKIPPED ? found.trans : found.pre;
-      if (time > after) return time;
-    }
-  }
-  return quote(expression) + " specifies a date that never occurs";
+  const auto next = cron->search(after, after);
+  if (!next) return quote(expression) + " specifies a date that never occurs";
+  // If the clock is about to be set back, an earlier local time may come first.
+  const auto now = cron->zone.lookup(cron->local_time(after));
+  if (now.kind != now.REPEATED || after >= now.trans) return *next;
+  return std::min(*next, cron->search(now.trans, after).value_or(*next));
 }
 
 }  // namespace ringside::calendar

@@ -4,7 +4,8 @@
 //
 // A field is a list of `*`, `N` and `N-M`, each with an optional `/STEP`. Months and days of the week can
 // also be written as three-letter English names. Sunday is 0 or 7. If neither of the two day fields begins
-// with `*`, a day only has to match one of them.
+// with `*`, a day only has to match one of them. The shorthands @hourly, @daily, @midnight, @weekly, @monthly,
+// @yearly and @annually can replace the five fields.
 #pragma once
 
 #include <string>
@@ -17,7 +18,8 @@ namespace ringside::calendar {
 
 // Returns the first time after `after` that matches the expression. If a clock change such as daylight saving
 // time skips the matching time, it moves to the end of the gap. If a time occurs twice, only the first
-// occurrence counts.
+// occurrence counts for a job at fixed times. As in Debian's cron, both count if the minute or the hour begins
+// with `*`. They also do if the expression lists every hour.
 //
 // Fails with a one-sentence error if the expression is malformed, its date never occurs, or this host lacks
 // its time zone. A zone is loaded from the system's tzdata on first use, and then cached. Thread-safe.

@@ -1,9 +1,9 @@
 """The times of daemon/calendar against those of cronsim, which follows Debian's cron and reads zones with Python's zoneinfo.
 
-cronsim has our rules for a change of the clock, except if the minute or the hour begins with `*`. So it gets each expression with
-ranges in place of these stars, and all times must be equal. It also gets the stars, and each difference must have a known cause.
+cronsim has our rules for a change of the clock, except that it leaves out a skipped time if the minute or the hour begins with `*`. It
+then also misses some times after a change of half an hour (findings/cronsim-half-hour-change.sh). So it gets each expression both as it
+is and with ranges in place of these stars, and our times must be those that it finds for either, plus any in a repeated half hour.
 """
-import collections
 import importlib
 import itertools
 import subprocess
@@ -56,14 +56,8 @@ def with_ranges(expression):
     return " ".join([minute.replace("*", "0-59"), hour.replace("*", "0-23"), rest])
 
 
-def cause_of_difference(time, zone, is_ours):
-    if not is_ours:
-        return "a time that occurs twice runs once" if datetime.fromtimestamp(time, zone).fold else None
-    if offset(time, zone) > offset(time - 1, zone):
-        return "a skipped time runs at the end of the gap"
-    if (offset(time, zone) - offset(time - DAY, zone)) % timedelta(hours=1):
-        return "cronsim misses it: findings/cronsim-half-hour-change.sh"
-    return None
+def is_in_repeated_half_hour(time, zone):
+    return datetime.fromtimestamp(time, zone).fold and (offset(time, zone) - offset(time - DAY, zone)) % timedelta(hours=1)
 
 
 class Cron(unittest.TestCase):
@@ -76,21 +70,15 @@ class Cron(unittest.TestCase):
         return list(itertools.takewhile(lambda time: time <= last, times))
 
     def compare(self, count):
-        totals = collections.Counter()
         for zone in map(ZoneInfo, ZONES):
             for after, expression in itertools.product(starts(zone), EXPRESSIONS):
                 command = [BINARY.with_name("cron_times"), f"{expression} {zone}", str(after), str(count)]
                 ours = list(map(int, subprocess.check_output(command).split()))
                 self.assertEqual(len(ours), count, command)
-                self.assertEqual(ours, self.theirs(with_ranges(expression), zone, after, ours[-1]), command)
-                totals["equal times"] += count
-                if expression == with_ranges(expression):
-                    continue
-                for time in set(ours) ^ set(self.theirs(expression, zone, after, ours[-1])):
-                    cause = cause_of_difference(time, zone, time in ours)
-                    self.assertIsNotNone(cause, f"{datetime.fromtimestamp(time, zone)} of {command}")
-                    totals[f"with stars, {cause}"] += 1
-        print("", *(f"{number:9,} {what}" for what, number in totals.most_common()), sep="\n")
+                theirs = {time for each in {expression, with_ranges(expression)} for time in self.theirs(each, zone, after, ours[-1])}
+                if expression != with_ranges(expression):
+                    theirs |= {time for time in ours if is_in_repeated_half_hour(time, zone)}
+                self.assertEqual(ours, sorted(theirs), command)
 
     def test_the_next_70_times(self):
         self.compare(70)

@@ -41,7 +41,23 @@ TEST_CASE("the times of a cron expression follow its fields and the clock of its
            // repeated times
            {"30 2 * * * Europe/Berlin", "2027-10-30T00:30 2027-10-31T00:30 2027-11-01T01:30"},
            {"30 2 * * * Europe/Berlin", "2027-10-31T01:10 2027-11-01T01:30"},
-           {"*/30 * * * * Europe/Berlin", "2027-10-31T00:00 2027-10-31T00:30 2027-10-31T02:00"},
+           {"0,30 1-3 * * * Europe/Berlin", "2027-10-31T00:00 2027-10-31T00:30 2027-10-31T02:00"},
+           {"*/30 * * * * Europe/Berlin",
+            "2027-10-31T00:00 2027-10-31T00:30 2027-10-31T01:00 2027-10-31T01:30 2027-10-31T02:00"},
+           {"10 0-23 * * * Europe/Berlin",
+            "2027-10-30T23:10 2027-10-31T00:10 2027-10-31T01:10 2027-10-31T02:10"},
+           {"*/40 2 * * * Europe/Berlin",
+            "2027-10-31T00:40 2027-10-31T01:00 2027-10-31T01:40 2027-11-01T01:00"},
+           {"@hourly America/Santiago", "2025-04-06T02:00 2025-04-06T03:00 2025-04-06T04:00"},  // at midnight
+           {"@daily America/Havana", "2025-11-01T04:00 2025-11-02T04:00 2025-11-03T05:00"},
+           // shorthands
+           {"@hourly", "2027-01-01T00:00 2027-01-01T01:00"},
+           {" @daily  Europe/Berlin", "2027-01-01T00:00 2027-01-01T23:00"},
+           {"@midnight", "2027-01-01T00:00 2027-01-02T00:00"},
+           {"@weekly", "2027-01-01T00:00 2027-01-03T00:00 2027-01-10T00:00"},
+           {"@monthly", "2027-01-01T00:00 2027-02-01T00:00"},
+           {"@yearly", "2027-01-01T00:00 2028-01-01T00:00"},
+           {"@annually", "2027-01-01T00:00 2028-01-01T00:00"},
            // tzdata lists no change after 2037
            {"0 12 1 1,7 * Europe/Berlin", "2050-01-01T11:00 2050-07-01T10:00 2051-01-01T11:00"},
            {"30 2 * * * Europe/Berlin", "2040-03-24T01:30 2040-03-25T01:00 2040-03-26T00:30"},
@@ -63,8 +79,18 @@ TEST_CASE("the error of a cron expression names the part that is wrong") {
     CHECK_THAT(next ? "accepted" : next.error(), Catch::Contains(words));
   };
   for (const char* whole :
-       {"", "@daily", "* * * *", "0 * * * * *", "* * * * * UTC UTC", "* * * * * /etc/localtime"})
-    refuses(whole, "five fields");
+       {"", "* * * *", "* * * * * UTC UTC", "* * * * * /etc/localtime", "CRON_TZ=UTC * * * * *"})
+    refuses(whole, "five fields and an optional zone");
+  for (const char* whole :
+       {"0 * * * * *", "0 0 9 * * MON", "0 0 9 ? * mon-fri", "0 0 12 * * ?", "0 9 * * * 2027",
+        "0 0 9 ? * FRI#3", "0 0 9 ? * L", "0 0 9 * * MON Europe/Berlin"})
+    refuses(whole, "has six fields");
+  refuses("0 0 12 * * ? 2027", "has seven fields");
+  refuses("0 12 ? * mon", "write * instead");
+  refuses("@every 5m", "Ringside-Every");
+  refuses("@reboot", "when it starts");
+  refuses("@dayly", "@daily");
+  refuses("@daily 5", "followed by a zone");
   for (const std::string minute : {"60", "-1", "1-", "5-1", "1-2-3", "*-5", "*/", "*/0", "*/61", "/5", "1,",
                                    ",1", "jan", "99999999999999999999"})
     refuses(minute + " * * * *", "the minute '" + minute + "'");
