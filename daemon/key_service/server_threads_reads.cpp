@@ -14,13 +14,6 @@ namespace {
 constexpr std::size_t parts_of_failed_read = 16;
 constexpr std::size_t max_unreadable_keys = 3;  // keys per batch; with more, we blame the server
 
-std::string_view key_to_read(std::string_view key) {
-  return key;
-}
-std::string_view key_to_read(const WantedResponse& wanted) {
-  return wanted.key;
-}
-
 }  // namespace
 
 template <class Result>
@@ -102,7 +95,7 @@ store::Answer<void> ServerThreads::read_in_parts(std::span<const Item> items, co
     return found.error();
   if (items.size() == 1) {
     results.found.emplace_back();
-    shared_.health.read_failed(results.unreadable.emplace_back(key_to_read(items.front())), found.error());
+    shared_.health.read_failed(results.unreadable.emplace_back(items.front().key), found.error());
     return {};
   }
   const std::size_t step = (items.size() + parts_of_failed_read - 1) / parts_of_failed_read;
@@ -114,15 +107,13 @@ store::Answer<void> ServerThreads::read_in_parts(std::span<const Item> items, co
 }
 
 store::Answer<void> ServerThreads::read_rows(ShardSet shards) {
-  std::vector<std::string_view> keys;
+  std::vector<WantedRow> wanted;
   const BatchShares shares(*this, shards, 0,
-                           [&](Table& table) { return table.take_reads(keys, Clock::now(), id_); });
+                           [&](Table& table) { return table.take_reads(wanted, Clock::now(), id_); });
   if (shares.empty()) return {};
   ReadResults<Loaded> rows;
-  const auto load = [](store::Store& store, std::span<const std::string_view> part) {
-    return store.load(part);
-  };
-  if (auto done = read_in_parts(std::span<const std::string_view>(keys), load, rows); !done) return done;
+  const auto load = [](store::Store& store, std::span<const WantedRow> part) { return store.load(part); };
+  if (auto done = read_in_parts(std::span<const WantedRow>(wanted), load, rows); !done) return done;
   shared_.health.count_reads(rows.found.size() - rows.unreadable.size());
   shares.give(rows.found,
               [&](Table& table, auto part, Now now) { table.read(part, now, id_, rows.unreadable); });
@@ -205,9 +196,9 @@ store::Answer<void> ServerThreads::probe_reads() {
     std::string any_key;
     for (int i = 0; !slices[static_cast<std::size_t>(ring::slice_of(any_key))]; ++i)
       any_key = std::to_string(i);
-    const std::string_view key = any_key;
-    const WantedResponse response{{}, key};
-    const auto rows = store.load(std::span(&key, 1));
+    const WantedRow row{any_key};
+    const WantedResponse response{{}, any_key};
+    const auto rows = store.load(std::span(&row, 1));
     const auto found = rows ? store.answers(std::span(&response, 1), service_.now().wall) : rows.error();
     return found ? store::Answer<void>() : found.error();
   });

@@ -113,6 +113,11 @@ void CacheReads::finish_read() {
   set_aside_row_.reset();
 }
 
+void CacheReads::discard_read() {
+  is_reading_ = false;
+  set_aside_row_.reset();
+}
+
 void CacheReads::set_aside(const Row& found) {
   is_reading_ = false;
   set_aside_row_ = found;

@@ -144,8 +144,9 @@ class CacheReads {
   // Requests a read.
   void want() { is_wanted_ = true; }
   [[nodiscard]] std::uint64_t join_next_read(std::int64_t ownership);  // returns the number of the next read
-  void start();        // call when the requested read is sent to the store
-  void finish_read();  // lets the requests that wait for this read or an earlier one run
+  void start();         // call when the requested read is sent to the store
+  void finish_read();   // lets the requests that wait for this read or an earlier one run
+  void discard_read();  // ends a read whose result is useless; its requests wait for the next one
   // Ends a read whose row conflicts with the unstored change. Its requests wait until take_set_aside().
   void set_aside(const Row&);
   [[nodiscard]] std::optional<Row> take_set_aside();  // nullopt: there is none, or a newer read is in flight
@@ -171,6 +172,9 @@ class RowWrites {
  public:
   [[nodiscard]] bool is_busy() const { return state_ != State::idle; }
   [[nodiscard]] bool has_tried(Version) const;  // whether a write of this version may be stored
+  [[nodiscard]] Version last_tried() const {
+    return tried_versions_.empty() ? Version() : tried_versions_.back();
+  }
   // Whether a write got no reply, so that the store may or may not have it.
   [[nodiscard]] bool in_doubt() const { return in_doubt_; }
   [[nodiscard]] Instant locked_since() const { return locked_since_; }

@@ -367,13 +367,20 @@ void Key::want_read(TurnQueue::Waiting& access, KeyContext& context) {
   want_read(context);
 }
 
-void Key::start_read() {
+WantedRow Key::start_read() {
   activity->cache.start();
+  return {name, row.generation, {stored, activity->writes.last_tried(), row.version}};
 }
 
 void Key::read(const Loaded& loaded, Now now, KeyContext& context) {
   const Row& found = loaded.row;
   const bool is_older = activity->cache.is_outdated(found.version, stored);
+  const bool is_expected = found.version == stored || activity->writes.has_tried(found.version);
+  // A refused write has replaced the cached row since the read began, so the omitted parts are gone.
+  if (loaded.omits_parts && !is_older && (!is_expected || found.generation != row.generation)) {
+    want_read(context);
+    return activity->cache.discard_read();
+  }
   if (!has_unstored() && !is_older) {
     take(found, activity->cache.ownership(), now.wall, context);
     adopt_response_list(loaded.responses, now.wall);
@@ -432,7 +439,7 @@ void Key::set_stored_version(Version version, WallTime now) {
       std::chrono::floor<decltype(kept_until)::duration>(ends + tombstone_time - std::chrono::hours(1));
 }
 
-// Replaces the cached row with the store's row.
+// Replaces the cached row with the store's row, but keeps the cached parts if the row hasn't changed.
 void Key::take(const Row& found, std::int64_t valid_for_ownership, WallTime now, KeyContext& context) {
   check_for_loss(found.version, now, context);
   if (row.version != found.version) {
@@ -441,10 +448,10 @@ void Key::take(const Row& found, std::int64_t valid_for_ownership, WallTime now,
     responses = std::make_unique<ResponseIds>(found.version);
     activity->repeats.record_foreign_change(activity->queue.waiting);
   }
-  const Parts cached = row.version == found.version ? row.parts : Parts();
+  const bool is_unchanged = row.version == found.version && row.generation == found.generation;
+  Parts parts = is_unchanged ? row.parts : found.parts;
   row = found;
-  for (const auto& [type, part] : cached.entries())
-    if (part->survives_reload()) row.parts.set(type, part);
+  row.parts = std::move(parts);
   set_stored_version(found.version, now);
   ownership = valid_for_ownership;
   known = true;

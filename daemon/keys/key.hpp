@@ -152,7 +152,7 @@ struct Key {
   void take_over(bool needs_fence, Now, KeyContext&);
 
   // --- reads. Call give_turns() after the last looked_up() or lookup_failed() of a batch.
-  void start_read();
+  [[nodiscard]] WantedRow start_read();
   void read(const Loaded&, Now, KeyContext&);  // reports the row that the store has returned
   void read_failed(Now, KeyContext&);
   void reads_are_late(Now, KeyContext&);  // refuses the requests that wait for an overdue read

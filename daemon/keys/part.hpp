@@ -22,7 +22,8 @@ using PartPtr = boost::intrusive_ptr<const Part>;
 // change makes a new part, which should share whatever is large with the old one.
 //
 // A part need not hold all of the feature's data. It must hold the changes that aren't stored yet, but may
-// drop the rest in trimmed(), and read it from the store when a request needs it.
+// drop the rest in trimmed(), and read it from the store when a request needs it. It may also know
+// things that the store doesn't, because it is kept for as long as the row's version is unchanged.
 class Part : public boost::intrusive_ref_counter<Part> {
  public:
   virtual ~Part() = default;
@@ -35,9 +36,6 @@ class Part : public boost::intrusive_ref_counter<Part> {
   // Called when the store has confirmed the row's `version`, whose parts are `stored`. Returns the part to
   // keep in memory from now on, which may be this one, or null.
   [[nodiscard]] virtual PartPtr trimmed(const Parts& /*stored*/, Version /*version*/) const { return this; }
-  // Whether to keep this object if the row is read again and has the same version, because it knows something
-  // that the store doesn't.
-  [[nodiscard]] virtual bool survives_reload() const { return false; }
   // When the last of the part's data expires.
   [[nodiscard]] virtual WallTime lasts_until() const { return WallTime::max(); }
   // How many requests the part has yet to deliver. A call that erases the key reports how many it has

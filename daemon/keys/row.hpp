@@ -4,6 +4,8 @@
 // keys are divided by hash.
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <atomic>
 #include <boost/smart_ptr/intrusive_ptr.hpp>
 #include <compare>
@@ -110,11 +112,26 @@ struct ResponseUse {
 // All responses of one key, or nullopt if there are too many to list.
 using ResponseList = std::optional<std::vector<ResponseId>>;
 
+// A request to the store to read one key.
+struct WantedRow {
+  std::string_view key;
+  // The parts aren't loaded if the row has this generation and one of these versions, because the reader has
+  // them in memory. There are several versions because a write may complete before the read.
+  Generation generation = 0;
+  std::array<Version, 3> cached_versions{};
+
+  [[nodiscard]] bool is_cached(const Row& found) const {
+    return found.version != Version() && found.generation == generation &&
+           std::ranges::count(cached_versions, found.version) > 0;
+  }
+};
+
 // The result of reading one key from the store. `responses` includes every response that was stored up to the
 // row's version.
 struct Loaded {
   Row row;
   ResponseList responses{};
+  bool omits_parts = false;  // see WantedRow
 };
 
 // A stored response, which is returned to a retried request instead of running it again.

@@ -227,7 +227,7 @@ ServerSet Table::servers_with_writes() const {
   return servers;
 }
 
-std::size_t Table::take_reads(std::vector<std::string_view>& keys, Instant now, ServerId server) {
+std::size_t Table::take_reads(std::vector<WantedRow>& wanted, Instant now, ServerId server) {
   ServerQueue& queue = context_.queue(server);
   RINGSIDE_ASSERT(queue.reading.empty());
   for (std::size_t i = 0; i < max_verified_per_batch && !queue.to_verify.empty();
@@ -237,10 +237,7 @@ std::size_t Table::take_reads(std::vector<std::string_view>& keys, Instant now, 
   if (queue.to_verify.empty()) queue.to_verify.shrink_to_fit();
 
   queue.reading.swap(queue.to_read);
-  for (Key* key : queue.reading) {
-    key->start_read();
-    keys.push_back(key->name);
-  }
+  for (Key* key : queue.reading) wanted.push_back(key->start_read());
   if (!queue.reading.empty()) context_.store.servers[server].reading_since = now;
   return queue.reading.size();
 }
@@ -347,11 +344,11 @@ void Table::reads_failed(Now now, ServerId server) {
   ServerQueue& queue = context_.queue(server);
   context_.store.servers[server].read_failed = true;
   std::vector<std::string> unverified = std::exchange(queue.to_verify, {});
-  std::vector<std::string_view> keys;
+  std::vector<WantedRow> rows;
   std::vector<WantedResponse> wanted;
   while (!queue.reading.empty() || !queue.looking_up.empty() || !queue.to_read.empty() ||
          !queue.to_look_up.empty()) {
-    if (queue.reading.empty()) take_reads(keys, now.steady, server);
+    if (queue.reading.empty()) take_reads(rows, now.steady, server);
     for (Key* key : std::exchange(queue.reading, {})) {
       if (key->known) unverified.push_back(key->name);
       key->read_failed(now, context_);

@@ -82,7 +82,7 @@ class Table {
   [[nodiscard]] ServerSet servers_with_reads() const;  // includes lookups of stored responses
   [[nodiscard]] ServerSet servers_with_writes() const;
   // The keys are valid until read() or looked_up().
-  std::size_t take_reads(std::vector<std::string_view>& keys, Instant now, ServerId = 0);
+  std::size_t take_reads(std::vector<WantedRow>&, Instant now, ServerId = 0);
   std::size_t take_lookups(std::vector<WantedResponse>&, Instant now, ServerId = 0);
   std::size_t take_writes(Batch& batch, Instant now) {
     return context_.queue(batch.server).commits.take(batch, now);

@@ -36,6 +36,7 @@ struct FoundRow {
 };
 // `row` must have all columns of Schema::state.
 FoundRow row_of(const Schema&, const ResultRow& row);
+std::vector<std::string_view> wanted_keys(std::span<const keys::WantedRow>);
 // Appends a stored response's id, expiry time and size, read from the three columns starting at `first`. The
 // list becomes nullopt if it would exceed `most` items.
 void add_response_id(keys::ResponseList&, const ResultRow&, int first, std::size_t most);
@@ -74,6 +75,9 @@ class SqlStore : public Store {
   explicit SqlStore(const Schema& schema) : schema_(schema) {}
   // Loads the parts that these rows have.
   Answer<std::vector<keys::Row>> load_parts(std::span<const std::string_view> keys, std::vector<FoundRow>);
+  // Likewise, but not for rows that the caller of load() has cached. Leaves Loaded::responses unset.
+  Answer<std::vector<keys::Loaded>> load_uncached_parts(std::span<const keys::WantedRow>,
+                                                        std::vector<FoundRow>);
 
   const Schema& schema_;
 

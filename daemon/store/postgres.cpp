@@ -56,8 +56,9 @@ class Postgres final : public SqlStore {
   // The response ids are read after the rows, so they cover all responses up to each row's version. One
   // statement reads the ids of all keys, and a key with many responses may use up its LIMIT. Each key that
   // was crowded out then gets its own statement.
-  Answer<std::vector<keys::Loaded>> load(std::span<const std::string_view> keys) override {
+  Answer<std::vector<keys::Loaded>> load(std::span<const keys::WantedRow> wanted_rows) override {
     if (auto connected = connect(); !connected) return std::move(connected).error();
+    const std::vector<std::string_view> keys = wanted_keys(wanted_rows);
     const KeyArrays wanted(keys);
     bool reads_ids = !keys.empty();
     const std::size_t most_of_key = limits::response_ids_read + 1;
@@ -77,7 +78,7 @@ class Postgres final : public SqlStore {
 
     std::vector<KeyArrays> crowded_out;
     for (std::size_t i = 0; reads_ids && i < keys.size(); ++i)
-      if (!lists.contains(wanted.texts[i])) crowded_out.emplace_back(keys.subspan(i, 1));
+      if (!lists.contains(wanted.texts[i])) crowded_out.emplace_back(std::span(keys).subspan(i, 1));
     if (!crowded_out.empty()) {
       const auto more = run_read([&](PgConnection&) {
         for (const KeyArrays& key : crowded_out) send_response_id_query(key, most_of_key);
@@ -86,11 +87,8 @@ class Postgres final : public SqlStore {
       for (std::size_t i = 0; i < crowded_out.size(); ++i)
         collect_response_ids((*more)[i], crowded_out[i], most_of_key, lists);
     }
-    auto complete_rows = load_parts(keys, rows_in(results->front(), wanted));
-    if (!complete_rows) return std::move(complete_rows).error();
-    std::vector<keys::Loaded> loaded;
-    for (std::size_t i = 0; i < keys.size(); ++i)
-      loaded.push_back({std::move((*complete_rows)[i]), lists[wanted.texts[i]]});
+    auto loaded = load_uncached_parts(wanted_rows, rows_in(results->front(), wanted));
+    for (std::size_t i = 0; loaded && i < keys.size(); ++i) (*loaded)[i].responses = lists[wanted.texts[i]];
     return loaded;
   }
 

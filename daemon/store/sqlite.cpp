@@ -130,31 +130,23 @@ class SqliteStore final : public SqlStore, SqliteWriter {
   }
 
   Answer<std::vector<Row>> read(std::span<const std::string_view> keys) override {
-    const Statement& query = cached_statement(select_row_);
-    // Read the generation first, so that no row is labelled with a generation newer than its data.
-    const auto generation = read_generation();
-    if (!generation) return generation.error();
-    std::vector<FoundRow> rows;
-    for (const auto key : keys) {
-      FoundRow& found = rows.emplace_back();
-      if (!execute(query, {key_text(key)}, [&](const ResultRow& row) { found = row_of(schema_, row); }))
-        return failure();
-      found.row.generation = *generation;
-    }
-    return load_parts(keys, std::move(rows));
+    auto rows = find_rows(keys);
+    if (!rows) return std::move(rows).error();
+    return load_parts(keys, std::move(*rows));
   }
 
   // The transaction takes the file's read lock once, instead of once for each statement.
-  Answer<std::vector<keys::Loaded>> load(std::span<const std::string_view> keys) override {
+  Answer<std::vector<keys::Loaded>> load(std::span<const keys::WantedRow> wanted) override {
     if (auto available = connect_throttled(); !available) return std::move(available).error();
     if (!execute(cached_statement("BEGIN"))) return failure();
-    auto rows = read(keys);
+    auto rows = find_rows(wanted_keys(wanted));
     if (!rows) return roll_back(std::move(rows).error());
-    std::vector<keys::Loaded> loaded;
-    for (std::size_t i = 0; i < keys.size(); ++i) {
-      auto ids = response_ids(keys[i], limits::response_ids_read);
+    auto loaded = load_uncached_parts(wanted, std::move(*rows));
+    if (!loaded) return roll_back(std::move(loaded).error());
+    for (std::size_t i = 0; i < wanted.size(); ++i) {
+      auto ids = response_ids(wanted[i].key, limits::response_ids_read);
       if (!ids) return roll_back(std::move(ids).error());
-      loaded.push_back({std::move((*rows)[i]), std::move(*ids)});
+      (*loaded)[i].responses = std::move(*ids);
     }
     if (!commit()) return roll_back(failure());
     return loaded;
@@ -237,6 +229,21 @@ class SqliteStore final : public SqlStore, SqliteWriter {
   [[nodiscard]] const std::string& id() const override { return identity_.id; }
 
  private:
+  Answer<std::vector<FoundRow>> find_rows(std::span<const std::string_view> keys) {
+    const Statement& query = cached_statement(select_row_);
+    // Read the generation first, so that no row is labelled with a generation newer than its data.
+    const auto generation = read_generation();
+    if (!generation) return generation.error();
+    std::vector<FoundRow> rows;
+    for (const auto key : keys) {
+      FoundRow& found = rows.emplace_back();
+      if (!execute(query, {key_text(key)}, [&](const ResultRow& row) { found = row_of(schema_, row); }))
+        return failure();
+      found.row.generation = *generation;
+    }
+    return rows;
+  }
+
   // --- the parts of SqlStore's statements that differ between the engines
   [[nodiscard]] std::string value_sql(const std::string& expression) const override {
     return value_sql_in_file(expression);

@@ -41,6 +41,12 @@ FoundRow row_of(const Schema& schema, const ResultRow& row) {
   return found;
 }
 
+std::vector<std::string_view> wanted_keys(std::span<const keys::WantedRow> wanted) {
+  std::vector<std::string_view> names(wanted.size());
+  std::ranges::transform(wanted, names.begin(), &keys::WantedRow::key);
+  return names;
+}
+
 void add_response_id(keys::ResponseList& list, const ResultRow& row, int first, std::size_t most) {
   if (list && list->size() == most) list.reset();
   if (list)
@@ -76,6 +82,19 @@ Answer<std::vector<keys::Row>> SqlStore::load_parts(std::span<const std::string_
   rows.reserve(found.size());
   for (FoundRow& each : found) rows.push_back(std::move(each.row));
   return rows;
+}
+
+Answer<std::vector<keys::Loaded>> SqlStore::load_uncached_parts(std::span<const keys::WantedRow> wanted,
+                                                                std::vector<FoundRow> found) {
+  std::vector<keys::Loaded> loaded(found.size());
+  for (std::size_t i = 0; i < found.size(); ++i) {
+    loaded[i].omits_parts = wanted[i].is_cached(found[i].row);
+    if (loaded[i].omits_parts) found[i].summaries.clear();
+  }
+  auto rows = load_parts(wanted_keys(wanted), std::move(found));
+  if (!rows) return std::move(rows).error();
+  for (std::size_t i = 0; i < loaded.size(); ++i) loaded[i].row = std::move((*rows)[i]);
+  return loaded;
 }
 
 Answer<std::set<keys::RepeatId>> SqlStore::undelivered(std::span<const keys::RepeatId> ids) {

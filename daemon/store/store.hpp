@@ -77,8 +77,8 @@ class Store : public Sql {
   // Returns the rows of these keys, in the same order. A key without a row has version 0.
   virtual Answer<std::vector<keys::Row>> read(std::span<const std::string_view> keys) = 0;
   // Like read(), but also returns the ids of each key's stored responses, unless the key has more than
-  // limits::response_ids_read.
-  virtual Answer<std::vector<keys::Loaded>> load(std::span<const std::string_view> keys) = 0;
+  // limits::response_ids_read. Omits the parts of rows that the caller has cached.
+  virtual Answer<std::vector<keys::Loaded>> load(std::span<const keys::WantedRow>) = 0;
   // Returns the ids of the key's stored responses, or nullopt if there are more than `most`. Expired
   // responses may be included.
   virtual Answer<keys::ResponseList> response_ids(std::string_view key, std::size_t most) = 0;

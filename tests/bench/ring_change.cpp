@@ -74,7 +74,7 @@ void add_cached_rows(Node& node) {
   for (const std::string& key : key_names(key_count))
     node.service.with_key(key, [&](keys::Table& table) {
       keys::StateSnapshot snapshot;
-      std::vector<std::string_view> wanted;
+      std::vector<keys::WantedRow> wanted;
       static_cast<void>(table.begin(key, {.id = {1}, .ownership = 1}, now, snapshot));
       table.read(std::span(&row, table.take_reads(wanted, now.steady)), now);
       static_cast<void>(table.take_events());

@@ -73,10 +73,10 @@ class RemoteStore final : public store::Store {
   Answer<std::vector<keys::Row>> read(std::span<const std::string_view> keys) override {
     return ask(&Store::read, keys);
   }
-  Answer<std::vector<keys::Loaded>> load(std::span<const std::string_view> keys) override {
+  Answer<std::vector<keys::Loaded>> load(std::span<const keys::WantedRow> wanted) override {
     return sometimes_late(ask([&](Store& engine) {
-      for (const std::string_view key : keys) link_.server.note_statement(key);
-      return engine.load(keys);
+      for (const keys::WantedRow& each : wanted) link_.server.note_statement(each.key);
+      return engine.load(wanted);
     }));
   }
   Answer<keys::ResponseList> response_ids(std::string_view key, std::size_t most) override {

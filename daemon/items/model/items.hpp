@@ -88,7 +88,6 @@ struct Items final : keys::Part {
 
   [[nodiscard]] std::size_t cached_bytes() const override;
   [[nodiscard]] std::size_t write_overhead() const override;
-  [[nodiscard]] bool survives_reload() const override { return !callers.empty(); }
   [[nodiscard]] keys::PartPtr trimmed(const keys::Parts&, keys::Version) const override;
 };
 using ItemsPtr = boost::intrusive_ptr<const Items>;  // null: the key has never had items

@@ -77,11 +77,11 @@ class FakeDatabase {
                              server_.incarnation, state_.layout};
       });
     }
-    Answer<std::vector<keys::Loaded>> load(std::span<const std::string_view> names) override {
-      if (std::unique_lock lock(database_.mutex_); !await(lock, server_.loads, names.size())) return down_;
-      return ask<std::vector<keys::Loaded>>(names.size(), [&] {
+    Answer<std::vector<keys::Loaded>> load(std::span<const keys::WantedRow> wanted) override {
+      if (std::unique_lock lock(database_.mutex_); !await(lock, server_.loads, wanted.size())) return down_;
+      return ask<std::vector<keys::Loaded>>(wanted.size(), [&] {
         std::vector<keys::Loaded> rows;
-        for (const auto name : names) rows.push_back({state_.rows[std::string(name)]});
+        for (const auto& each : wanted) rows.push_back({state_.rows[std::string(each.key)]});
         return rows;
       });
     }

@@ -171,7 +171,7 @@ TEST_CASE("the store's writer learns of a change whose turn passes to another le
   Worker& worker = node.workers[0];
   Request first(worker, "k"), second(worker, "k");
   node.service.with_key("k", [](Table& table) {
-    std::vector<std::string_view> keys;
+    std::vector<WantedRow> keys;
     table.read(std::vector<Loaded>(table.take_reads(keys, Clock::now())), net::now());
   });
   worker.poll();
@@ -324,7 +324,7 @@ class Visits {
 // Begins a request, and gives it the row that it waits for.
 void use(Table& table, std::string_view key, AccessId id, Now now) {
   StateSnapshot snapshot;
-  std::vector<std::string_view> wanted;
+  std::vector<WantedRow> wanted;
   const Loaded row;
   static_cast<void>(table.begin(key, {.id = id, .ownership = 1}, now, snapshot));
   table.read(std::span(&row, table.take_reads(wanted, now.steady)), now);

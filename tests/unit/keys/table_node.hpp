@@ -40,11 +40,15 @@ struct Node {
     return table.commit(key, {id}, nullptr, now);
   }
   std::vector<Loaded> take_reads(ServerId server = 0) {
-    std::vector<std::string_view> keys;
-    const std::size_t count = table.take_reads(keys, now.steady, server);
-    REQUIRE(count == keys.size());
+    std::vector<WantedRow> wanted;
+    const std::size_t count = table.take_reads(wanted, now.steady, server);
+    REQUIRE(count == wanted.size());
     std::vector<Loaded> rows;
-    for (const auto key : keys) rows.push_back({store[std::string(key)], listed});
+    for (const WantedRow& each : wanted) {
+      const Row& row = store[std::string(each.key)];
+      rows.push_back({row, listed, each.is_cached(row)});
+      if (rows.back().omits_parts) rows.back().row.parts = {};
+    }
     return rows;
   }
   void read(ServerId server = 0) { table.read(take_reads(server), now, server); }

@@ -124,7 +124,7 @@ TEST_CASE("messages are read and loaded with their rows, in order and with all t
   at.send("other", "o");
   const std::array<std::string_view, 3> names{"other", "none", odd};
   const auto read = at.store->read(names);
-  const auto loaded = at.store->load(names);
+  const auto loaded = at.store->load(std::array<keys::WantedRow, 3>{{{names[0]}, {names[1]}, {names[2]}}});
   REQUIRE((read && loaded));
   for (std::size_t i = 0; i < names.size(); ++i)
     for (const messages::OutboxPtr& found : {outbox_in((*read)[i]), outbox_in((*loaded)[i].row)}) {
@@ -295,7 +295,7 @@ TEST_CASE("a row only counts its dead messages, which can be retried or erased")
   at.send("k", "c");
   at.send_dead("l", at.message("l", "d"));
   const keys::Version version = at.rows["k"].version;
-  for (const keys::Row& row : {at.read("k"), at.store->load(std::array<std::string_view, 1>{"k"})->at(0).row})
+  for (const keys::Row& row : {at.read("k"), at.store->load(std::array{keys::WantedRow{"k"}})->at(0).row})
     CHECK((targets(outbox_in(row)) == "c" && outbox_in(row)->dead == 2 &&
            outbox_in(row)->last_dead_removal == version));
 

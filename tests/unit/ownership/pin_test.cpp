@@ -74,7 +74,7 @@ struct Node {
     const Access access{.id = {++accesses}, .ownership = 7};
     StateSnapshot snapshot;
     const bool reads = table.begin(key, access, {start, {}}, snapshot) == Begun::waits;
-    std::vector<std::string_view> keys;
+    std::vector<WantedRow> keys;
     table.read(std::vector<Loaded>(table.take_reads(keys, start)), {start, {}});
     REQUIRE(table.commit(key, access.id, nullptr, {start, {}}) == Committed::stored);
     return reads;

@@ -385,10 +385,10 @@ class Rig : worker::Dispatcher, worker::Control {
   void serve_reads() {
     if (!answers_reads) return;
     in_tables([this](keys::Table& table) {
-      std::vector<std::string_view> names;
+      std::vector<keys::WantedRow> reads;
       std::vector<keys::Loaded> found;
-      table.take_reads(names, Clock::now());
-      for (const auto name : names) found.push_back({rows[std::string(name)]});
+      table.take_reads(reads, Clock::now());
+      for (const auto& each : reads) found.push_back({rows[std::string(each.key)]});
       if (!found.empty()) table.read(found, net::now());
 
       std::vector<keys::WantedResponse> wanted;

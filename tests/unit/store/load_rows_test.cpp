@@ -38,6 +38,12 @@ Ids ids_of(const keys::ResponseList& list) {
   return ids;
 }
 
+auto load_uncached(store::Store& store, std::span<const std::string_view> names) {
+  std::vector<keys::WantedRow> wanted;
+  for (const std::string_view name : names) wanted.push_back({name});
+  return store.load(wanted);
+}
+
 }  // namespace
 
 TEST_CASE("a row is loaded with the ids of its responses, unless they are too many") {
@@ -47,7 +53,7 @@ TEST_CASE("a row is loaded with the ids of its responses, unless they are too ma
   const Ids of_odd = write_key(*store, "a b\xff", 1, 2), of_full = write_key(*store, "a", 100, most);
   write_key(*store, "many", 200, most + 1);
   const Keys keys{"many", "a", "missing", "none", "a b\xff"};
-  const auto loaded = store->load(keys);
+  const auto loaded = load_uncached(*store, keys);
   const auto rows = store->read(keys);
   REQUIRE((loaded && rows && loaded->size() == keys.size()));
   for (std::size_t i = 0; i < keys.size(); ++i) {
@@ -78,11 +84,11 @@ TEST_CASE("keys with many responses do not displace the ids of other keys in a b
   for (int round = 0; round < 30; ++round) {
     rng.shuffle(std::span(all));
     const auto keys = std::span(all).first(1 + rng.below(all.size()));
-    const auto loaded = store->load(keys);
+    const auto loaded = load_uncached(*store, keys);
     REQUIRE((loaded && loaded->size() == keys.size()));
     for (std::size_t i = 0; i < keys.size(); ++i) {
       CAPTURE(round, keys[i]);
-      const auto& [row, responses] = loaded->at(i);
+      const auto& [row, responses, omits_parts] = loaded->at(i);
       const Ids& ids = written.at(std::string(keys[i]));
       CHECK(row.value->bytes() == keys[i]);
       REQUIRE(responses.has_value() == (ids.size() <= most));
@@ -99,7 +105,7 @@ TEST_CASE("PostgreSQL reads only a few responses of each key that has too many")
   std::vector<std::string> names;
   for (std::uint64_t i = 0; i < 20; ++i)
     write_key(*store, names.emplace_back(std::to_string(i)), i * 1000, 10 * most);
-  REQUIRE(store->load(Keys(names.begin(), names.end())).has_value());
+  REQUIRE(load_uncached(*store, Keys(names.begin(), names.end())).has_value());
   store.reset();  // a session reports its counts when it ends
 
   const auto needed = static_cast<std::int64_t>(names.size() * (most + 1));
@@ -116,7 +122,7 @@ TEST_CASE("the ids of responses are loaded even if their key's row has been remo
   const auto store = test::open_store(place.where());
   const Ids ids = write_key(*store, "k", 1, 2);
   place.run("DELETE FROM ringside_state");
-  const auto loaded = store->load(Keys{"k"});
+  const auto loaded = load_uncached(*store, Keys{"k"});
   REQUIRE(loaded.has_value());
   CHECK(loaded->at(0).row.version == keys::Version{});
   CHECK(ids_of(loaded->at(0).responses) == ids);
