@@ -299,6 +299,32 @@ paths:
         "404": {$ref: "#/components/responses/problem"}
         "503": {$ref: "#/components/responses/problem_later"}
 
+  /v1/effects:
+    post:
+      tags: [state]
+      summary: Add a list of effects to the caller's turn
+      description: >-
+        For effects that don't fit into the Ringside-Effects response header. They are applied in order, and committed
+        with the response to the request that Ringside-Call-Chain names. If one is refused, the error names it, and that
+        turn can no longer commit. Outside a turn, the call gets 409.
+      parameters:
+        - {$ref: "#/components/parameters/call_chain"}
+        - {$ref: "#/components/parameters/timeout"}
+      requestBody:
+        required: true
+        description: The same array as in Ringside-Effects, of up to 32 MiB
+        content:
+          application/json:
+            schema: {type: array, items: {type: object}, example: [{send: "user:42", path: /welcome}]}
+      responses:
+        "202": {description: Part of the turn of Ringside-Call-Chain}
+        "400": {$ref: "#/components/responses/problem"}
+        "403": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "409": {$ref: "#/components/responses/problem"}
+        "413": {$ref: "#/components/responses/problem"}
+        "429": {$ref: "#/components/responses/problem_later"}
+        "503": {$ref: "#/components/responses/problem_later"}
   /v1/alarms:
     get:
       tags: [state]

@@ -95,6 +95,7 @@ Response front_page(const Call& call) {
 ANY  any path                 the same, with the key in the Ringside-Key header
 ANY  /v1/local/{path}         forward a request to this node's own app
 ANY  /v1/nodes/{name}/{path}  forward a request to that node's app
+POST /v1/effects              add a JSON array of effects to the turn of Ringside-Call-Chain
 )" + std::string(call.context.feature_usage) +
       R"(POST /v1/scatter              send a request to many apps at once: {"path": "/online", "timeout": "5s"}
 GET  /v1/lookup/{key}         find a key's owner (?n=3, ?explain=true, ?at=10m; also ?key=, and POST {"keys": [..]})

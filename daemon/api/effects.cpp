@@ -22,6 +22,8 @@ std::string unknown_field_error(const EffectSyntax& syntax, std::string_view unk
                                                           : "did you mean " + quote(suggestion) + "?");
 }
 
+}  // namespace
+
 Result<Effect, std::string> read_effect(std::string_view text, std::span<const EffectSyntax* const> kinds,
                                         std::size_t index) {
   const json::Members members = json::members_of_validated(text).value_or(json::Members());
@@ -48,8 +50,6 @@ Result<Effect, std::string> read_effect(std::string_view text, std::span<const E
     return name_of(effect, index) + ": a body is required; add json, text or base64";
   return effect;
 }
-
-}  // namespace
 
 // --- fields
 

@@ -79,6 +79,11 @@ class Arguments {
   const Effect* effect_ = nullptr;
 };
 
+// Parses one element of a list of effects, which must be valid JSON. `index` is its position, for errors.
+[[nodiscard]] Result<Effect, std::string> read_effect(std::string_view text,
+                                                      std::span<const EffectSyntax* const> kinds,
+                                                      std::size_t index);
+
 // Parses one Ringside-Effects header value and appends its effects to `into`. The value may hold several JSON
 // arrays separated by commas, because a server may join repeated headers (RFC 9110 5.3). If an object has the
 // verbs of several `kinds`, the first one applies. An error message identifies the effect by its position in

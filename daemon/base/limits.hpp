@@ -509,7 +509,10 @@ inline constexpr std::int64_t state_stream_max = std::int64_t{1} << 40;
 // Calls, effects and deliveries
 // The body of an API call is buffered up to this size, unless its endpoint or state.value_max allows more.
 inline constexpr std::size_t call_body_bytes = 256 * 1024;
-inline constexpr std::size_t effects_bytes = 32 << 10;  // total size of a response's Ringside-Effects
+inline constexpr std::size_t effects_bytes = 32 << 10;       // total size of a response's Ringside-Effects
+inline constexpr std::size_t effects_body_bytes = 32 << 20;  // the body of POST /v1/effects
+// A worker applies this much of that body at a time, and serves its other connections in between.
+inline constexpr std::size_t effects_step_bytes = 32 << 10;
 // Retries within one delivery attempt. They reveal whether the app has crashed.
 inline constexpr int delivery_retries = 2;
 // A delivery is a request from one key to another, and its receipt is the record that stops it from running

@@ -32,7 +32,7 @@ std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup&) {
 }
 
 void apply_effect(worker::TurnEffects& turn, api::Effect& effect) {
-  auto change = parse_effect(turn.request().key, effect);
+  auto change = parse_effect(turn.target().key, effect);
   if (!change) return turn.finish(change.error());
   const auto failure = turn.edit(
       [&](const keys::StateSnapshot&) { return keys::Change{.operations = keys::just(std::move(*change))}; });

@@ -44,6 +44,29 @@ std::string_view take_value(std::string_view& rest) {
   return value;
 }
 
+std::string_view without_spaces(std::string_view text) {
+  text.remove_prefix(std::min(text.find_first_not_of(spaces), text.size()));
+  return text.substr(0, text.find_last_not_of(spaces) + 1);
+}
+
+// Returns the position of the comma or bracket that ends an array's element, or npos. The text may be invalid.
+std::size_t end_of_element(std::string_view text) {
+  std::ptrdiff_t depth = 0;
+  bool is_in_string = false;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const char c = text[at];
+    if (c == '"')
+      is_in_string = !is_in_string;
+    else if (is_in_string)
+      at += c == '\\';
+    else if (depth == 0 && (c == ',' || c == ']'))
+      return at;
+    else
+      depth += (c == '{' || c == '[') - (c == '}' || c == ']');
+  }
+  return text.npos;
+}
+
 constexpr std::size_t escape_bytes = 6;  // \uXXXX
 constexpr unsigned high_surrogate = 0xd800, low_surrogate = 0xdc00;
 
@@ -120,6 +143,19 @@ std::optional<std::vector<std::string_view>> elements_of_validated(std::string_v
   std::vector<std::string_view> elements;
   while (!rest->starts_with(']')) elements.push_back(take_value(*rest));
   return elements;
+}
+
+std::optional<std::string_view> ArrayReader::next() {
+  const bool is_first = !std::exchange(has_begun_, true);
+  if (is_first) rest_ = without_spaces(rest_);
+  if (!is_first && rest_ == "]") return std::string_view();
+  if (!rest_.starts_with(is_first ? '[' : ',')) return std::nullopt;
+  const std::size_t size = end_of_element(rest_.substr(1));
+  if (size == rest_.npos) return std::nullopt;
+  const std::string_view element = without_spaces(rest_.substr(1, size));
+  rest_.remove_prefix(1 + size);
+  const bool is_empty_array = is_first && element.empty() && rest_ == "]";
+  return is_empty_array || is_valid(element) ? std::optional(element) : std::nullopt;
 }
 
 std::string_view member(const Members& members, std::string_view name) {

@@ -31,6 +31,20 @@ using Members = std::vector<std::pair<std::string, std::string_view>>;
 // Like elements_of(), but skips validation. `json` must be a value inside an already validated text.
 [[nodiscard]] std::optional<std::vector<std::string_view>> elements_of_validated(std::string_view json);
 
+// Validates and returns an array's elements one at a time, so that a long array can be read in steps.
+class ArrayReader {
+ public:
+  explicit ArrayReader(std::string_view json = {}) : rest_(json) {}  // the text must outlive the reader
+
+  // Returns an empty view at the end of the array, and nullopt if the text turns out not to be a JSON array.
+  [[nodiscard]] std::optional<std::string_view> next();
+
+ private:
+  std::string_view
+      rest_;  // begins with the bracket or comma before the next element, or with the last bracket
+  bool has_begun_ = false;
+};
+
 // Returns the value of the last JSON member called `name`, ignoring case as Go does. Returns "" if there is
 // none.
 [[nodiscard]] std::string_view member(const Members&, std::string_view name);

@@ -193,6 +193,8 @@ void TransactionGuard::release() {
   transaction_.usage.clear();
   transaction_.preconditions = {};
   transaction_.notes = {};
+  transaction_.unfinished_calls = 0;
+  transaction_.keeps_parts = false;
 }
 
 bool PinGuard::acquire(std::string_view key, ownership::PinUse use,

@@ -121,12 +121,14 @@ class TransactionGuard {
   void open(std::uint64_t transaction_id, std::string_view key, const StateSnapshot&, Transaction::Terms);
   [[nodiscard]] bool is_active() const { return transaction_id_ != 0; }
   void put_first(Operations);  // inserts operations before those that the turn has so far
-  // The next four have no effect unless is_active().
+  // The next five have no effect unless is_active().
   // seal() returns the change that the app's calls have made so far. Later calls wait for the commit.
   [[nodiscard]] std::optional<Change> seal();
   [[nodiscard]] Operations take_preconditions();  // call after seal()
-  void confirm();                                 // call once the commit is stored
-  void release();                                 // aborts the transaction unless it is confirmed
+  // Call after seal(). If true, the change is incomplete and must not be committed.
+  [[nodiscard]] bool has_unfinished_calls() const { return transaction_.unfinished_calls > 0; }
+  void confirm();  // call once the commit is stored
+  void release();  // aborts the transaction unless it is confirmed
 
  private:
   auto with_transactions(const auto& use) { return all_.service_.with_transactions(all_.worker_, use); }

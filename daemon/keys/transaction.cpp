@@ -28,7 +28,7 @@ void Transaction::refresh(const Row& row, WallTime now, PartTypes types) {
   if (!change || !change->alarm) snapshot.alarm = row.alarm;
   if (!change || !change->value)
     std::tie(snapshot.version, snapshot.value) = std::pair(row.value_version, row.value_at(now));
-  if (base == row.parts) return;
+  if (keeps_parts || base == row.parts) return;
   const Parts former = std::exchange(base, row.parts);
   for (PartType* const& type : types) {
     if (type->is_fixed_for_turn() || former.find(type->part) == base.find(type->part)) continue;

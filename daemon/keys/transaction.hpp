@@ -41,6 +41,12 @@ struct Transaction {
   std::vector<TurnUsage> usage{};              // for each PartType
   Operations preconditions{};                  // for Change::preconditions, if the turn changes anything
   Operations notes{};  // what features remember about the turn until it ends; never committed
+  // The calls that have added only part of a list of changes, because they are still running or have failed.
+  // The turn can only commit if there are none.
+  int unfinished_calls = 0;
+  // Stops refresh() from updating the parts. An update applies all of the turn's operations again, so a long list
+  // would take quadratic time on a key whose parts keep changing.
+  bool keeps_parts = false;
 
   // Whether the app may still be working in this turn.
   [[nodiscard]] bool runs() const { return state == State::open || terms.lasts_for_body; }

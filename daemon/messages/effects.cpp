@@ -74,9 +74,9 @@ class MessageEffects final : public worker::TurnEffects::Helper {
   };  // if the effect's message doesn't exist
 
   [[nodiscard]] MessageEdit::Scope edit_scope() const {
-    return {.key = turn_effects_.request().key,
-            .turn = turn_effects_.transaction_id(),
-            .has_reserve = turn_effects_.request().is_delivery()};
+    return {.key = turn_effects_.target().key,
+            .turn = turn_effects_.target().transaction_id,
+            .has_reserve = turn_effects_.target().is_delivery};
   }
 
   // The message continues the trace of the turn's request, as a call from an app with tracing would.
@@ -92,7 +92,7 @@ class MessageEffects final : public worker::TurnEffects::Helper {
     const auto timeout =
         text ? worker::parse_timeout(*text, arguments.name_of(option::timeout)) : Millis::zero();
     if (!timeout) return api::Problem{api::Code::bad_request, timeout.error()};
-    return read_message(turn_effects_.context(), {arguments, turn_effects_.request().http(), effect.subject(),
+    return read_message(turn_effects_.context(), {arguments, turn_effects_.trace_parent(), effect.subject(),
                                                   effect.get("path").value_or("/"), *timeout});
   }
 

@@ -24,7 +24,7 @@ constexpr api::Option close_options[] = {{"close", {}, api::read_string}};
 std::optional<api::Problem> apply_append_effect(worker::TurnEffects& turn, api::Effect& effect, bool closes) {
   worker::Context& context = turn.context();
   const auto name =
-      stream_name(turn.request().key, effect.subject() == "/" ? "" : http::percent_encode(effect.subject()));
+      stream_name(turn.target().key, effect.subject() == "/" ? "" : http::percent_encode(effect.subject()));
   auto wanted = name ? parse_stream_effect(effect, closes) : name.error();
   if (!wanted) return wanted.error();
   wanted->name = *name;

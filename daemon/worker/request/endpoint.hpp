@@ -40,7 +40,7 @@ struct Endpoint {
   enum class Joins : std::uint8_t {
     own_key,       // it joins the turn if it is for the turn's key, and otherwise commits separately
     only_own_key,  // likewise, but a change for another key is refused
-    any_key,       // it always joins the turn, and so changes the turn's key rather than its own
+    any_key,  // it always joins the turn, and so changes the turn's key rather than its own, if it has one
     never,
   };
 

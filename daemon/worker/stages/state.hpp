@@ -65,6 +65,8 @@ class TurnValue {
     fields.read(trailers);
     remove_state_fields(exchange_, head.fields, why_not);
     remove_state_fields(exchange_, trailers, why_not);
+    if (transaction_.has_unfinished_calls())
+      return refuse_effects(exchange_, "the handler's POST /v1/effects was refused, or had not returned yet");
     if (!why_not.empty() || !(fields.any() || api_change || request_.is_delivery()))
       return std::optional<keys::Change>();
 

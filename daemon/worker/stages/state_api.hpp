@@ -32,7 +32,7 @@ class StateApiStage final : public Stage {
     }
     const Endpoint::Joins joins = request_.may_join_turn ? endpoint().joins : Endpoint::Joins::never;
     if (joins == Endpoint::Joins::never || request_.from_member || request_.metadata.callers.empty() ||
-        !request_.has_key() || context_.store == nullptr)
+        (!request_.has_key() && joins != Endpoint::Joins::any_key) || context_.store == nullptr)
       return Next::go;
     const std::uint64_t transaction_id = keys::last_transaction_id(request_.metadata.callers);
     const State state = context_.key_service->with_turn(transaction_id, [this](keys::Transaction& turn) {
@@ -162,7 +162,7 @@ class StateApiStage final : public Stage {
     }
     if (state != State::committed) return answer(turn_aborted(state));
     scope_.transaction_id = 0;
-    request_.here_only = false;
+    request_.here_only = !request_.has_key();
     exchange_.renew_routing();
     return act(forwarding_.start(exchange_.facts()));
   }

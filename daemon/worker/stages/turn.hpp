@@ -501,9 +501,10 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
                                    "effects need a turn, and long polls, server-sent events and routes with "
                                    "turn: none do not have one"));
     if (!effects_) effects_ = std::make_unique<TurnEffects>(context_, request_);
+    const TurnEffects::Target target{turn_.request().transaction_id, request_.key, request_.is_delivery()};
     effects_->apply(
-        turn_.request().transaction_id, head.fields, trailers, [this, replayable](const std::string& fault) {
-          fault.empty() ? commit_response(replayable, false) : answer(refuse_effects(exchange_, fault));
+        target, head.fields, trailers, [this, replayable](const std::optional<api::Problem>& refusal) {
+          refusal ? answer(refuse_effects(exchange_, refusal->detail)) : commit_response(replayable, false);
           if (exchange_.active() && !pending_)
             resume_timer_.after({});  // the app may have been paused meanwhile
         });

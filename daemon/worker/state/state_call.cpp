@@ -11,6 +11,7 @@
 #include "daemon/base/text.hpp"
 #include "daemon/key_service/store_threads.hpp"
 #include "daemon/worker/state/adapter.hpp"
+#include "daemon/worker/state/effects_call.hpp"
 #include "proto/http/syntax.hpp"
 
 namespace ringside::worker {
@@ -48,6 +49,12 @@ constexpr Endpoint state_endpoints[] = {
      .changes_value = true,
      .is_in_history = true},
     {.path = alarms_path, .paths = Endpoint::Paths::exact, .make_call = make_call<StateCall>},
+    {.path = "/v1/effects",
+     .paths = Endpoint::Paths::exact,
+     .make_call = make_call<EffectsCall>,
+     .body_max = limits::effects_body_bytes,
+     .joins = Endpoint::Joins::any_key,
+     .needs_no_app = true},
 };
 
 }  // namespace

@@ -1,10 +1,11 @@
-// Adds the effects of a response to its open turn (decisions/0115). Each feature applies its own kinds of
-// effects (EffectType), with the same code as for the equivalent API calls.
+// Adds effects to an open turn (decisions/0115). Each feature applies its own kinds of effects (EffectType),
+// with the same code as for the equivalent API calls.
 //
-// Effects are the side effects that the app lists in its Ringside-Effects response header. They are committed
-// together with the turn (the request's exclusive right to handle its key).
+// Effects are the side effects that the app lists in its Ringside-Effects response header, or in the body of
+// POST /v1/effects. They are committed together with the turn (the request's exclusive right to handle its key).
 #pragma once
 
+#include "daemon/json/text.hpp"
 #include "daemon/worker/exchange/incoming_request.hpp"
 #include "daemon/worker/state/row_edit.hpp"
 
@@ -12,7 +13,15 @@ namespace ringside::worker {
 
 class TurnEffects {
  public:
-  using OnEnd = std::function<void(const std::string& fault)>;  // empty `fault`: all effects were added
+  // Gets nullopt if all effects were added. After an error the turn may contain some of the effects, so it
+  // must not be committed. The error's detail names the effect.
+  using OnEnd = std::function<void(const std::optional<api::Problem>&)>;
+
+  struct Target {  // the turn that the effects are added to
+    std::uint64_t transaction_id = 0;
+    std::string_view key{};  // must stay valid until the effects have been added
+    bool is_delivery = false;
+  };
 
   // What a feature needs for an effect that has to wait, for example for the store.
   class Helper {
@@ -21,19 +30,23 @@ class TurnEffects {
     virtual void cancel() = 0;  // the turn has ended, so finish() must not be called any more
   };
 
-  TurnEffects(Context& context, const IncomingRequest& request) : context_(context), request_(request) {}
+  // `request` is the one that has the turn, or the API call that carries the effects.
+  TurnEffects(Context& context, const IncomingRequest& request)
+      : context_(context), request_(request), step_timer_(context.timers, [this] { apply_remaining(); }) {}
 
   // Removes Ringside-Effects from the headers and trailers, and applies the effects. `on_end` is called
-  // before this returns, unless an effect has to wait. After an error the turn may contain some of the
-  // effects, so it must be aborted.
-  void apply(std::uint64_t transaction_id, std::vector<http::Field>& head, http::Trailers&, OnEnd on_end);
+  // before this returns, unless an effect has to wait.
+  void apply(const Target&, std::vector<http::Field>& head, http::Trailers&, OnEnd on_end);
+  // Applies a JSON array of effects, in steps if it is long. The text must stay valid until `on_end` is called.
+  void apply(const Target&, std::string_view json, OnEnd on_end);
   void cancel();
 
   // --- for EffectType::apply
 
   [[nodiscard]] Context& context() const { return context_; }
-  [[nodiscard]] const IncomingRequest& request() const { return request_; }  // the request that has the turn
-  [[nodiscard]] std::uint64_t transaction_id() const { return transaction_id_; }
+  [[nodiscard]] const Target& target() const { return target_; }
+  // The request whose trace the effects continue.
+  [[nodiscard]] const http::RequestHead& trace_parent() const { return request_.http(); }
   // Calls edit_turn(), and returns its error if there is one.
   [[nodiscard]] std::optional<api::Problem> edit(const keys::Edit&);
   // Ends the current effect. A refusal fails the whole turn.
@@ -49,16 +62,23 @@ class TurnEffects {
  private:
   using TypedHelper = std::pair<TypeTag, std::unique_ptr<Helper>>;
 
+  void begin(const Target&, OnEnd);
   void parse_effect_headers(std::vector<http::Field>& head, http::Trailers&);
+  void parse_next_step();
   void apply_remaining();
+  void keep_parts(bool);
 
   Context& context_;
   const IncomingRequest& request_;
-  std::uint64_t transaction_id_ = 0;
-  std::vector<api::Effect> effects_;
-  std::size_t next_effect_ = 0;
+  Target target_;
+  std::optional<json::ArrayReader> unparsed_;  // nullopt: all effects have been parsed
+  std::vector<api::Effect> effects_;           // those of the current step
+  std::size_t next_effect_ = 0;                // an index into effects_
+  std::size_t earlier_effects_ = 0;            // how many the earlier steps had
+  bool keeps_parts_ = false;                   // what Transaction::keeps_parts was last set to
   bool is_applying_ = false;  // effectType::apply is on the stack, so finish() must not recurse
-  std::string error_;
+  std::optional<api::Problem> error_;
+  net::Timer step_timer_;
   OnEnd on_end_;
   std::vector<TypedHelper> helpers_;
 };
