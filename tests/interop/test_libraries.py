@@ -12,6 +12,7 @@ import pathlib
 import re
 import shutil
 import signal
+import sqlite3
 import subprocess
 import sys
 import tempfile
@@ -30,7 +31,7 @@ APPS, CLIENTS = peers.HERE / "libraries", ROOT / "proto" / "clients"
 VECTORS = [json.loads(re.sub(r"<(\d+) (.)>", lambda match: match[2] * int(match[1]), line))
            for line in (ROOT / "proto" / "vectors" / "clients" / "turns.jsonl").read_text(encoding="utf-8").splitlines()]
 KEY = "ж/é ?%"
-BY_API = [["append", "large", "x" * 40_000, {}]]  # the effects before this step do not fit into the header
+BY_API = [["append", "large", "x" * 40_000, {}]]  # with this step, a turn's effects do not fit into the header
 
 
 def present(headers):
@@ -311,11 +312,31 @@ class Turns:
             self.assertEqual(answer.result().status, 200)
 
 
+class FanOut:
+    """For one framework of each language."""
+
+    def test_a_turn_sends_10000_messages_atomically(self):
+        self.host = self.cluster.add("a", flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1"])
+        self.host.app = self.start_app(f"http://{self.host.api_address}")
+        self.host.app_address = f"127.0.0.1:{self.port}"
+        self.cluster.start()
+
+        def stored():
+            with contextlib.closing(sqlite3.connect(self.folder / "state.db", timeout=WAIT_SECONDS)) as file:
+                return file.execute("SELECT count(DISTINCT receiver) FROM ringside_messages").fetchone()[0]
+
+        fan_out = ["fan_out", 10_000, "x" * 2500, {"delay": "1h"}]  # too much for one call
+        self.turn(fan_out, ["cancel", "missing", {"if_exists": False}], status=500)
+        self.assertEqual(stored(), 0)
+        self.turn(fan_out)
+        self.assertEqual(stored(), 10_000)
+
+
 UVICORN = f"{sys.executable} -m uvicorn --port $PORT --factory"
 GUNICORN = f"{sys.executable} -m gunicorn --bind 127.0.0.1:$PORT --threads 4"
 
 
-class FastApi(Python, Turns, ClusterTest):
+class FastApi(Python, Turns, FanOut, ClusterTest):
     command = f"{UVICORN} scripted:with_fastapi"
 
     def test_the_types_and_the_readme_are_right(self):
@@ -348,7 +369,7 @@ class DjangoAsgi(Python, Turns, ClusterTest):
     command = f"{UVICORN} scripted:with_django_asgi"
 
 
-class Express(JavaScript, Turns, ClusterTest):
+class Express(JavaScript, Turns, FanOut, ClusterTest):
     command = "node scripted.mjs express"
 
     def test_the_types_and_the_readme_are_right(self):
@@ -369,7 +390,7 @@ class FetchApi(JavaScript, Turns, ClusterTest):
     command = "node scripted.mjs fetch"
 
 
-class NetHttp(Go, Turns, ClusterTest):
+class NetHttp(Go, Turns, FanOut, ClusterTest):
     command = "./scripted"
 
     def test_the_types_and_the_readme_are_right(self):

@@ -23,7 +23,8 @@ type Options map[string]any
 
 var optionHeaders = map[string]map[string]string{
 	"send": {"name": "Ringside-Name", "delay": "Ringside-Delay", "every": "Ringside-Every", "cron": "Ringside-Cron",
-		"timeout": "Ringside-Timeout", "max_attempts": "Ringside-Max-Attempts", "on_dead": "Ringside-On-Dead"},
+		"timeout": "Ringside-Timeout", "max_attempts": "Ringside-Max-Attempts", "on_dead": "Ringside-On-Dead",
+		"queue": "Ringside-Queue", "deadline": "Ringside-Deadline"},
 	"append":     {"ttl": "Stream-TTL", "expires_at": "Stream-Expires-At", "retention": "Ringside-Retention"},
 	"cancel":     {"receiver": "", "if_exists": ""},
 	"broadcast":  {"except": "", "event": ""},
@@ -51,17 +52,16 @@ func (e Effect) with(kind string, options []Options) Effect {
 	return e
 }
 
-// An effectLimit has ringside's fixed limits for one kind of effect. A turn can also have turnEffectBytes of each kind.
+// An effectLimit has ringside's fixed limits for one kind of effect.
 type effectLimit struct {
-	what                 string
-	eachBytes, turnCount int
+	what                            string
+	eachBytes, turnCount, turnBytes int
 }
 
-const turnEffectBytes = 8 << 20
-
-var socketLimit = &effectLimit{"socket message", 1 << 20, math.MaxInt}
+var socketLimit = &effectLimit{"socket message", 1 << 20, math.MaxInt, 8 << 20}
 var effectLimits = map[string]*effectLimit{
-	"send": {"job", 256 << 10, 1000}, "append": {"stream append", 2 << 20, 1000}, "broadcast": socketLimit, "socket": socketLimit,
+	"send": {"job", 256 << 10, 10000, 32 << 20}, "append": {"stream append", 2 << 20, 1000, 8 << 20},
+	"broadcast": socketLimit, "socket": socketLimit,
 }
 
 type usage struct{ count, bytes int }
@@ -94,8 +94,8 @@ func (t *Turn[V]) add(effect Effect) {
 	used := usage{t.usage[limit].count + 1, t.usage[limit].bytes + size}
 	if limit != nil && used.count > limit.turnCount {
 		refuse("a turn can have at most %d %ss; leave the rest to a later turn", limit.turnCount, limit.what)
-	} else if used.bytes > turnEffectBytes {
-		refuse("a turn's %ss can have at most %d bytes in total; leave the rest to a later turn", limit.what, turnEffectBytes)
+	} else if limit != nil && used.bytes > limit.turnBytes {
+		refuse("a turn's %ss can have at most %d bytes in total; leave the rest to a later turn", limit.what, limit.turnBytes)
 	}
 	if effect.hasDoubtfulOption() && t.isServed {
 		t.addByCall(effect)
@@ -138,9 +138,9 @@ func (t *Turn[V]) join(effects []Effect) {
 			t.doomed = change("POST", pathOf("items", t.Key, ""), t.chain, body, nil)
 		}
 	}
-	for _, effect := range others {
+	for _, body := range postBodies(others) {
 		if t.doomed == nil {
-			t.doomed = effect.apply(t.Key, t.chain, http.Header{})
+			t.doomed = change("POST", "/v1/effects", t.chain, body, nil)
 		}
 	}
 	t.hasJoined = t.hasJoined || len(effects) > 0
@@ -156,23 +156,23 @@ func (t *Turn[V]) effectsHeader() string {
 	} else if text := ascii(t.Effects); len(text) <= effectsBytes {
 		return text
 	}
-	// The item changes all go through the API. Of the other effects, the header gets the last ones, because ringside applies it after the calls.
-	early, rest := splitItemChanges(t.Effects)
-	for size := len(ascii(rest)); size > effectsBytes; rest = rest[1:] {
-		early = append(early, rest[0])
-		size -= len(ascii(rest[0])) + 1
+	// The item changes go through the API. The other effects only do if they still don't fit.
+	items, others := splitItemChanges(t.Effects)
+	if text := ascii(others); len(others) > 0 && len(text) <= effectsBytes {
+		t.join(items)
+		t.Effects = others
+		return text
 	}
-	t.join(early)
-	if t.Effects = rest; len(rest) == 0 {
-		return ""
-	}
-	return ascii(rest)
+	t.join(t.Effects)
+	t.Effects = nil
+	return ""
 }
 
 // These match only text that ringside is sure to accept. It accepts much more, but only ringside can tell what.
 var (
 	plainDuration = regexp.MustCompile(`^(\d{1,4}d|(\d{1,5}(\.\d{1,9})?(h|m|s|ms)){1,4})$`)
 	plainSize     = regexp.MustCompile(`^[1-9]\d{0,3}[KMG]iB$`)
+	plainQueue    = regexp.MustCompile(`^[!-)+-~]{1,128}$`)
 )
 
 // hasDoubtfulOption reports whether ringside might refuse an option of a message or an append. It panics for one that no header can carry.
@@ -189,12 +189,14 @@ func (e Effect) hasDoubtfulOption() (isDoubtful bool) {
 		switch name {
 		case "delay":
 			isPlain = isPlainDuration(text, 0)
-		case "every", "timeout", "ttl":
+		case "every", "timeout", "ttl", "deadline":
 			isPlain = isPlainDuration(text, 100*time.Millisecond) // the shortest interval of a recurring message
 		case "retention":
 			isPlain = isPlainDuration(text, time.Millisecond) || plainSize.MatchString(text)
 		case "name":
 			isPlain = text != "" && text != "alarm" && len(text) <= 256
+		case "queue":
+			isPlain = plainQueue.MatchString(text) && !strings.HasPrefix(text, "ringside:")
 		case "max_attempts", "on_dead": // these come from the programmer
 			isPlain = true
 		}
@@ -217,7 +219,7 @@ func isHeaderText(text string) bool {
 	return strings.IndexFunc(text, func(character rune) bool { return character < ' ' || character == 0x7f }) < 0
 }
 
-// apply makes the call of the API that equals the effect.
+// apply makes the API call that is equivalent to a job, an append or a socket message.
 func (e Effect) apply(key, chain string, header http.Header) error {
 	for member, option := range e {
 		if name := optionHeaders["send"][member] + optionHeaders["append"][member]; name != "" {
@@ -239,31 +241,11 @@ func (e Effect) apply(key, chain string, header http.Header) error {
 		return change("POST", pathOf("send", receiver, "")+e["path"].(string), chain, body, header)
 	} else if stream, ok := e["append"].(string); ok {
 		return change("POST", pathOf("stream", key, stream), chain, body, header)
-	} else if stream, ok := e["close"].(string); ok {
-		return change("POST", pathOf("stream", key, stream), chain, nil, fields{"Stream-Closed": "true", "Content-Type": "application/json"}.header())
-	} else if socket, ok := e["socket"].(string); ok || e["broadcast"] == true {
-		path := pathOf("sockets", key, socket)
-		if other, ok := e["except"].(string); ok {
-			path += "?except=" + escape(other)
-		}
-		return change("POST", path, chain, body, header)
-	} else if socket, ok := e["disconnect"].(string); ok || e["disconnect"] == true {
-		query := fmt.Sprintf("?code=%d", e["code"])
-		if reason := e["reason"].(string); reason != "" {
-			query += "&reason=" + escape(reason)
-		}
-		if other, ok := e["except"].(string); ok {
-			query += "&except=" + escape(other)
-		}
-		return change("DELETE", pathOf("sockets", key, socket)+query, chain, nil, nil)
 	}
-	path := pathOf("messages", key, e["cancel"].(string))
-	if receiver, ok := e["receiver"].(string); ok {
-		path += "?receiver=" + escape(receiver)
+	socket, _ := e["socket"].(string)
+	path := pathOf("sockets", key, socket)
+	if other, ok := e["except"].(string); ok {
+		path += "?except=" + escape(other)
 	}
-	err := change("DELETE", path, chain, nil, nil)
-	if e["if_exists"] == true {
-		return except(err, "not_found")
-	}
-	return err
+	return change("POST", path, chain, body, header)
 }

@@ -360,7 +360,7 @@ func isTooDeep(text []byte) bool {
 	return depth > itemDepth
 }
 
-// postBodies encodes item changes as JSON arrays. Escapes can make one turn's changes too large for one call.
+// postBodies encodes effects as a JSON array, or as several if they are too large for one call.
 func postBodies(changes []Effect) (bodies [][]byte) {
 	for _, effect := range changes {
 		text, last := encode(effect), len(bodies)-1

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 	"unicode/utf8"
 )
 
@@ -20,15 +21,16 @@ const stateBytes = 4096 // the largest value that ringside accepts in a header
 // on one inside a step or beyond ringside's limits, and on an effect in a request that runs without a turn.
 // Several goroutines may call its methods, but only one may use its fields, and only while no method is running.
 type Turn[V any] struct {
-	Key               string   // empty in a request without a key
-	Sender, MessageID string   // of a message
-	Attempt           int      // of a message, from 1
-	Value             *V       // up to 1 MiB as JSON; nil: the key has no value
-	TTL               string   // the lifetime of the value: "30m"; SetTTL checks it
-	Alarm             string   // "30s", a time of RFC 3339, or "off"; SetAlarm checks it
-	Effects           []Effect // the effects that have not gone to ringside yet; in a test, all of them
-	Followed          *string  // the stream that was passed to Follow
-	FollowedFrom      string   // the position that was passed to Follow, such as "last=20"
+	Key               string    // empty in a request without a key
+	Sender, MessageID string    // of a message
+	Attempt           int       // of a message, from 1
+	ScheduledAt       time.Time // of a message: the time that it was scheduled for, which is the same in every attempt
+	Value             *V        // up to 1 MiB as JSON; nil: the key has no value
+	TTL               string    // the lifetime of the value: "30m"; SetTTL checks it
+	Alarm             string    // "30s", a time of RFC 3339, or "off"; SetAlarm checks it
+	Effects           []Effect  // the effects that have not gone to ringside yet; in a test, all of them
+	Followed          *string   // the stream that was passed to Follow
+	FollowedFrom      string    // the position that was passed to Follow, such as "last=20"
 
 	Event      string          // of a socket: "open", "message", "close" or "resume"; empty in other requests
 	Socket     string          // its id; empty in "resume"
@@ -82,6 +84,7 @@ func (t *Turn[V]) begin(header http.Header) (err error) {
 	t.Key, _ = url.PathUnescape(header.Get("Ringside-Key"))
 	t.Sender, _ = url.PathUnescape(header.Get("Ringside-Sender"))
 	t.Attempt, _ = strconv.Atoi(header.Get("Ringside-Attempt"))
+	t.ScheduledAt, _ = time.Parse(time.RFC3339, header.Get("Ringside-Scheduled-At"))
 	t.MessageID, t.chain = header.Get("Ringside-Message-Id"), header.Get("Ringside-Call-Chain")
 	t.lacksTurn = header.Get("Ringside-Turn") == "none"
 	t.Socket, t.Event = header.Get("Ringside-Socket"), header.Get("Ringside-Socket-Event")

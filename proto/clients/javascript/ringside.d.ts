@@ -14,6 +14,10 @@ export interface SendOptions {
   maxAttempts?: number;
   /** A path of the sender, which gets a message if this one dies. */
   onDead?: string;
+  /** The queue that the job waits in: "export:acme". The default is the first segment of the path. */
+  queue?: string;
+  /** Drops the job if it hasn't started this long after it was due ("10m"), or by this time of RFC 3339. */
+  deadline?: string;
 }
 
 /** They apply only if the append creates the stream. */
@@ -94,7 +98,7 @@ export interface StreamPage<Entry = any> {
 }
 
 /** What a test can tell `new Turn` about the request. */
-export interface TestRequest<Item = any> extends Partial<Pick<Turn, "sender" | "messageId" | "attempt" | "socket" | "event" | "attachment" | "closeCode" | "steps">> {
+export interface TestRequest<Item = any> extends Partial<Pick<Turn, "sender" | "messageId" | "attempt" | "scheduledAt" | "socket" | "event" | "attachment" | "closeCode" | "steps">> {
   /** The key's items at the start: an object, or pairs such as the result of `items.list()`. */
   items?: Record<string, Item> | Iterable<readonly [string, Item]>;
 }
@@ -114,6 +118,8 @@ export class Turn<Value = any, Item = any> {
   readonly messageId: string;
   /** From 1 in a message, otherwise 0. */
   readonly attempt: number;
+  /** In a job, the time that it was scheduled for, which is the same in every attempt. */
+  readonly scheduledAt: Date | undefined;
   /**
    * Up to 1 MiB as JSON. Assign it, or change it in place. `undefined`: the key has no value.
    * Integers beyond 2^53 are BigInts. Anything that JSON would alter, such as a Set, a Date or NaN, fails the turn.

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log"
 	"net/http"
@@ -38,6 +39,14 @@ func run(t *ringside.Turn[any], steps [][]any) (results []any, err error) {
 			*t.Value = append((*t.Value).([]any), step[1])
 		case "get":
 			results = append(results, map[string]any{"key": t.Key, "sender": t.Sender, "message_id": t.MessageID, "attempt": t.Attempt, "value": t.Value})
+		case "scheduled_at":
+			if results = append(results, nil); !t.ScheduledAt.IsZero() {
+				results[len(results)-1] = t.ScheduledAt.UnixMilli()
+			}
+		case "fan_out":
+			for number := 0; fmt.Sprint(number) != fmt.Sprint(step[1]); number++ {
+				t.Send(fmt.Sprint("receiver:", number), "/run", step[2], options)
+			}
 		case "effects":
 			results = append(results, t.Effects)
 		case "send":

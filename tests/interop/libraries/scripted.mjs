@@ -20,6 +20,8 @@ async function run(turn, steps) {
     alarm: (time) => turn.alarm = time,
     push: (value) => turn.value.push(value),
     get: () => results.push({key: turn.key, sender: turn.sender, message_id: turn.messageId, attempt: turn.attempt, value: turn.value ?? null}),
+    scheduled_at: () => results.push(turn.scheduledAt?.getTime() ?? null),
+    fan_out: (count, body, options) => Array.from({length: count}, (_, number) => turn.send(`receiver:${number}`, "/run", body, options)),
     effects: () => results.push(turn.effects),
     send: (key, path, body, options) => turn.send(key, path, body, camel(options)),
     outside: (key, path, body, options) => send(key, path, body, camel(options)),

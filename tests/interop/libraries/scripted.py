@@ -21,6 +21,11 @@ def run(turn, steps):
                 turn.attachment.append(value)
             case ["get"]:
                 results.append({field: getattr(turn, field) for field in ("key", "sender", "message_id", "attempt", "value")})
+            case ["scheduled_at"]:
+                results.append(turn.scheduled_at and round(turn.scheduled_at.timestamp() * 1000))
+            case ["fan_out", count, body, options]:
+                for number in range(count):
+                    turn.send(f"receiver:{number}", "/run", body, **options)
             case ["effects"]:
                 results.append(turn.effects)
             case ["send" | "cancel" | "append" as method, *arguments, options]:

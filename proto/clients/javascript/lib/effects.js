@@ -3,27 +3,29 @@
 const {setTimeout: sleep} = require("node:timers/promises");
 const {RingsideError, call, neverConnected, pathOf} = require("./api.js");
 const {bytesOf, checkPath, checkText} = require("./arguments.js");
-const {ascii, escapeNonAscii, stringify} = require("./json.js");
+const {escapeNonAscii, stringify} = require("./json.js");
 
 const EFFECTS_BYTES = 32768; // what ringside accepts in the headers of a response
-const POST_BYTES = 24 * 2 ** 20; // of item changes
-// ringside's fixed limits, by the kind of effect. A turn can also have TURN_BYTES of each kind.
-const SOCKET_LIMIT = {what: "socket message", eachBytes: 2 ** 20, turnCount: Infinity}, TURN_BYTES = 8 * 2 ** 20;
+const POST_BYTES = 24 * 2 ** 20; // of effects or item changes in one call
+// ringside's fixed limits, by the kind of effect.
+const SOCKET_LIMIT = {what: "socket message", eachBytes: 2 ** 20, turnCount: Infinity, turnBytes: 8 * 2 ** 20};
 const LIMITS = Object.entries({
-  send: {what: "job", eachBytes: 256 * 2 ** 10, turnCount: 1000}, append: {what: "stream append", eachBytes: 2 * 2 ** 20, turnCount: 1000},
+  send: {what: "job", eachBytes: 256 * 2 ** 10, turnCount: 10000, turnBytes: 32 * 2 ** 20},
+  append: {what: "stream append", eachBytes: 2 * 2 ** 20, turnCount: 1000, turnBytes: 8 * 2 ** 20},
   broadcast: SOCKET_LIMIT, socket: SOCKET_LIMIT,
 });
 const START_MILLISECONDS = 10000;
 const SEND_HEADERS = {
   name: "Ringside-Name", delay: "Ringside-Delay", every: "Ringside-Every", cron: "Ringside-Cron",
-  timeout: "Ringside-Timeout", max_attempts: "Ringside-Max-Attempts", on_dead: "Ringside-On-Dead",
+  timeout: "Ringside-Timeout", max_attempts: "Ringside-Max-Attempts", on_dead: "Ringside-On-Dead", queue: "Ringside-Queue",
+  deadline: "Ringside-Deadline",
 };
 const STREAM_HEADERS = {ttl: "Stream-TTL", expires_at: "Stream-Expires-At", retention: "Ringside-Retention"};
 // The options that often come from a user or a model, and the values of each that ringside is certain to accept.
 const DURATION = /^([1-9]\d{2,6}ms|[1-9]\d{0,6}(\.\d{1,3})?[sm]|[1-9]\d{0,3}[hd])$/, NOTHING = /(?!)/;
 const PLAINLY_VALID = Object.entries({
   name: /^(?!alarm$)([ -~]{1,256}|\P{Cc}{1,64})$/u, delay: DURATION, every: DURATION, timeout: DURATION, cron: NOTHING,
-  ttl: DURATION, expires_at: NOTHING, retention: /^[1-9]\d{0,2}([KM]iB|[smhd])$/,
+  queue: /^(?!ringside:)[!-)+-~]{1,128}$/, deadline: DURATION, ttl: DURATION, expires_at: NOTHING, retention: /^[1-9]\d{0,2}([KM]iB|[smhd])$/,
 });
 const DONE = Promise.resolve(), ignore = () => {};
 
@@ -61,7 +63,7 @@ class Effects {
       this.buffered.push(effect);
       return DONE;
     }
-    for (const earlier of this.buffered.splice(0)) this.#enqueue(() => apply(earlier, this.#key, this.#chain));
+    if (this.buffered.length) this.#enqueue(this.#post("/v1/effects", this.buffered.splice(0).map(stringify)));
     const applied = (this.#sending ?? DONE).then(() => apply(effect, this.#key, this.#chain));
     const outcome = new Outcome((resolve, reject) => applied.then(resolve, reject));
     Promise.prototype.then.call(outcome, undefined, ignore); // an unhandled rejection would end the process
@@ -80,24 +82,25 @@ class Effects {
 
   // Returns a promise if a read has to wait for changes to reach ringside.
   flushItems() {
-    if (this.#itemChanges.length) this.#enqueue(this.#postOfItems());
+    if (this.#itemChanges.length) this.#enqueue(this.#post(pathOf("items", this.#key), this.#itemChanges.splice(0)));
     return this.#sending;
   }
 
   // Returns the text for Ringside-Effects, which may be empty, and the API calls that must succeed before the response is sent.
   finish() {
     const calls = this.#sending || this.#refusals.length ? [() => this.#confirm()] : [];
-    const texts = this.buffered.map(ascii);
-    // ringside applies the header after the calls, so the header gets the last effects.
-    let first = texts.length, size = 1;
-    while (first && size + texts[first - 1].length + 1 <= EFFECTS_BYTES) size += texts[--first].length + 1;
-    for (const effect of this.buffered.slice(0, first)) calls.push(() => apply(effect, this.#key, this.#chain));
-    const inHeader = texts.slice(first);
-    if (this.#itemChanges.length) {
-      const json = this.#itemChanges.join(), text = json.length > EFFECTS_BYTES ? json : escapeNonAscii(json);
-      if (size + text.length + 1 <= EFFECTS_BYTES) inHeader.push(text);
-      else calls.push(this.#postOfItems());
-      this.#itemChanges = []; // a read after the response must not send them again
+    const inHeader = [];
+    let room = EFFECTS_BYTES - 1;
+    // Item changes are taken out, because a read after the response must not send them again.
+    for (const [texts, isItems] of [[this.buffered.map(stringify), false], [this.#itemChanges.splice(0), true]]) {
+      if (!texts.length) continue;
+      const fits = texts.reduce((size, text) => size + text.length + 1, 0) <= room, text = fits && escapeNonAscii(texts.join());
+      if (fits && text.length < room) {
+        inHeader.push(text);
+        room -= text.length + 1;
+      } else {
+        calls.push(this.#post(isItems ? pathOf("items", this.#key) : "/v1/effects", texts));
+      }
     }
     return {header: inHeader.length ? `[${inHeader.join()}]` : "", calls};
   }
@@ -109,8 +112,8 @@ class Effects {
     if (!(this.#usage ??= new Map()).has(limit)) this.#usage.set(limit, {count: 0, bytes: 0});
     const used = this.#usage.get(limit);
     if (used.count >= limit.turnCount) throw new RangeError(`a turn can have at most ${used.count} ${limit.what}s; leave the rest to a later turn`);
-    if (used.bytes + bytes > TURN_BYTES) {
-      throw new RangeError(`a turn's ${limit.what}s can have at most ${TURN_BYTES} bytes in total; leave the rest to a later turn`);
+    if (used.bytes + bytes > limit.turnBytes) {
+      throw new RangeError(`a turn's ${limit.what}s can have at most ${limit.turnBytes} bytes in total; leave the rest to a later turn`);
     }
     used.count++;
     used.bytes += bytes;
@@ -120,11 +123,11 @@ class Effects {
     };
   }
 
-  // Escapes can make one turn's changes too large for one call.
-  #postOfItems() {
+  // Returns a function that posts these JSON texts as an array, or as several if they are too large for one call.
+  #post(path, texts) {
     const batches = [];
     let room = 0;
-    for (const text of this.#itemChanges.splice(0)) {
+    for (const text of texts) {
       const size = Buffer.byteLength(text) + 1;
       if (size > room) {
         batches.push([]);
@@ -134,7 +137,7 @@ class Effects {
       room -= size;
     }
     return async () => {
-      for (const batch of batches) await call("POST", pathOf("items", this.#key), this.#chain, {body: Buffer.from(`[${batch.join()}]`)});
+      for (const batch of batches) await call("POST", path, this.#chain, {body: Buffer.from(`[${batch.join()}]`)});
     };
   }
 
@@ -212,27 +215,16 @@ function closing(code, reason) {
   return {code, reason};
 }
 
-// Makes the call of the API that equals an effect. `options` are those of `call`.
+// Makes the API call that is equivalent to a job, an append or a socket message. `options` are those of `call`.
 function apply(effect, key, chain, options = {}) {
   const request = (method, path, more) => call(method, path, chain, {...options, ...more, headers: {...options.headers, ...more?.headers}});
   const headersOf = (names) => Object.fromEntries(Object.entries(names).map(([member, name]) => [name, effect[member]]));
   if ("send" in effect) return request("POST", pathOf("send", effect.send) + effect.path, {json: effect.json, headers: headersOf(SEND_HEADERS)});
   if ("append" in effect) return request("POST", pathOf("stream", key, effect.append), {json: effect.json, headers: headersOf(STREAM_HEADERS)});
-  const closing = {"Stream-Closed": "true", "Content-Type": "application/json"};
-  if ("close" in effect) return request("POST", pathOf("stream", key, effect.close), {headers: closing});
-  if ("broadcast" in effect || "socket" in effect) {
-    const path = pathOf("sockets", key, effect.socket) + (effect.except ? `?except=${encodeURIComponent(effect.except)}` : "");
-    if ("json" in effect) return request("POST", path, {json: effect.json});
-    if ("text" in effect) return request("POST", path, {body: Buffer.from(effect.text), headers: {"Content-Type": effect.type ?? "text/plain"}});
-    return request("POST", path, {body: Buffer.from(effect.base64, "base64"), headers: {"Content-Type": "application/octet-stream"}});
-  }
-  if ("disconnect" in effect) {
-    const query = ["code", "reason", "except"].filter((name) => effect[name] !== undefined && effect[name] !== "")
-      .map((name) => `${name}=${encodeURIComponent(effect[name])}`).join("&");
-    return request("DELETE", `${pathOf("sockets", key, effect.disconnect === true ? "" : effect.disconnect)}?${query}`);
-  }
-  const query = effect.receiver ? `?receiver=${encodeURIComponent(effect.receiver)}` : "";
-  return request("DELETE", pathOf("messages", key, effect.cancel) + query, {accepted: effect.if_exists ? "not_found" : undefined});
+  const path = pathOf("sockets", key, effect.socket) + (effect.except ? `?except=${encodeURIComponent(effect.except)}` : "");
+  if ("json" in effect) return request("POST", path, {json: effect.json});
+  if ("text" in effect) return request("POST", path, {body: Buffer.from(effect.text), headers: {"Content-Type": effect.type ?? "text/plain"}});
+  return request("POST", path, {body: Buffer.from(effect.base64, "base64"), headers: {"Content-Type": "application/octet-stream"}});
 }
 
 module.exports = {Effects, STREAM_HEADERS, apply, checkSize, closing, frame, members, message, send, socketId};

@@ -71,8 +71,8 @@ class Turn {
     }
   }
 
-  constructor(key, value, {sender = "", messageId = "", attempt = 0, socket = "", event = "", attachment, closeCode = 0, items, steps} = {}) {
-    Object.assign(this, {key, sender, messageId, attempt, socket, event, closeCode});
+  constructor(key, value, {sender = "", messageId = "", attempt = 0, scheduledAt, socket = "", event = "", attachment, closeCode = 0, items, steps} = {}) {
+    Object.assign(this, {key, sender, messageId, attempt, scheduledAt, socket, event, closeCode});
     Object.assign(this.#fields, {value, attachment});
     this.steps = {...steps};
     if (items) this.#items = this.#itemsInMemory(items);
@@ -294,10 +294,12 @@ class Turn {
 
   // `field` returns a header of the request. The result is a promise only if the value has to be fetched.
   static [BEGIN](field) {
+    const scheduledAt = field("ringside-scheduled-at");
     const turn = new Turn(decodeURIComponent(field("ringside-key") ?? ""), undefined, {
       sender: decodeURIComponent(field("ringside-sender") ?? ""),
       messageId: field("ringside-message-id") ?? "",
       attempt: Number(field("ringside-attempt") ?? 0),
+      scheduledAt: scheduledAt ? new Date(scheduledAt) : undefined,
       socket: field("ringside-socket") ?? "",
       event: field("ringside-socket-event") ?? "",
       attachment: parseState(field("ringside-socket-state")),

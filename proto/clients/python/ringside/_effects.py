@@ -1,5 +1,6 @@
 """Effects in the form of the Ringside-Effects header, and the API calls that are equivalent to them."""
 import base64
+import itertools
 import math
 import re
 import time
@@ -13,6 +14,7 @@ Effect = dict[str, Any]
 
 _HEADERS = {"name": "Ringside-Name", "delay": "Ringside-Delay", "every": "Ringside-Every", "cron": "Ringside-Cron",
             "timeout": "Ringside-Timeout", "max_attempts": "Ringside-Max-Attempts", "on_dead": "Ringside-On-Dead",
+            "queue": "Ringside-Queue", "deadline": "Ringside-Deadline",
             "ttl": "Stream-TTL", "expires_at": "Stream-Expires-At", "retention": "Ringside-Retention"}
 _MILLISECONDS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 _CENTURY = 36_500 * _MILLISECONDS["d"]
@@ -22,12 +24,14 @@ class _Limit(NamedTuple):
     what: str
     each_bytes: int
     turn_count: float
+    turn_bytes: int
 
 
-# ringside's fixed limits, by the kind of effect. A turn can also have _TURN_BYTES of each kind.
-_SOCKET_LIMIT, _TURN_BYTES = _Limit("socket message", 2 ** 20, math.inf), 8 * 2 ** 20
-_LIMITS = {"send": _Limit("job", 256 * 2 ** 10, 1000), "append": _Limit("stream append", 2 * 2 ** 20, 1000),
+# ringside's fixed limits, by the kind of effect.
+_SOCKET_LIMIT = _Limit("socket message", 2 ** 20, math.inf, 8 * 2 ** 20)
+_LIMITS = {"send": _Limit("job", 256 * 2 ** 10, 10_000, 32 * 2 ** 20), "append": _Limit("stream append", 2 * 2 ** 20, 1000, 8 * 2 ** 20),
            "broadcast": _SOCKET_LIMIT, "socket": _SOCKET_LIMIT}
+_POST_BYTES = 24 * 2 ** 20  # of effects or item changes in one call
 Usage = dict[_Limit, tuple[int, int]]  # the number of a turn's effects, and the bytes of their data
 
 
@@ -39,6 +43,8 @@ class SendOptions(TypedDict, total=False):
     timeout: str  # of each attempt: "10m"
     max_attempts: int
     on_dead: str  # a path of the sender, which gets a message if this one dies
+    queue: str  # the queue that the job waits in: "export:acme"; the default is the first segment of the path
+    deadline: str  # drops the job if it hasn't started this long after it was due ("10m"), or by this time of RFC 3339
 
 
 class StreamOptions(TypedDict, total=False):
@@ -112,8 +118,8 @@ def check_limits(effect: Effect, usage: Usage) -> Usage:
         raise ValueError(f"a {limit.what} has {size} bytes, but the limit is {limit.each_bytes}; split it, or store the data in items")
     if count >= limit.turn_count:
         raise ValueError(f"a turn can have at most {count} {limit.what}s; leave the rest to a later turn")
-    if total + size > _TURN_BYTES:
-        raise ValueError(f"a turn's {limit.what}s can have at most {_TURN_BYTES} bytes in total; leave the rest to a later turn")
+    if total + size > limit.turn_bytes:
+        raise ValueError(f"a turn's {limit.what}s can have at most {limit.turn_bytes} bytes in total; leave the rest to a later turn")
     return {**usage, limit: (count + 1, total + size)}
 
 
@@ -131,7 +137,8 @@ def is_plainly_valid(effect: Effect) -> bool:
     if "send" in effect:
         name = str(effect.get("name", ""))
         return ("cron" not in effect and _is_duration(effect.get("delay", "0s"), 0)
-                and all(_is_duration(effect[option], 100) for option in ("every", "timeout") if option in effect)
+                and all(_is_duration(effect[option], 100) for option in ("every", "timeout", "deadline") if option in effect)
+                and bool(re.fullmatch(r"(?!ringside:)[!-)+-~]{1,128}", str(effect.get("queue", "default"))))
                 and name != "alarm" and name.isprintable() and len(name.encode()) <= 256)
     if "append" in effect:
         retention = str(effect.get("retention", "1d"))
@@ -145,8 +152,17 @@ def _is_duration(option: object, least_milliseconds: int) -> bool:
     return match is not None and least_milliseconds <= int(match[1]) * _MILLISECONDS[match[2]] <= _CENTURY
 
 
+def post_list(path: str, chain: str | None, effects: list[Effect]) -> None:
+    """Posts the effects as a JSON array, or as several if they are too large for one call. Removes those that were accepted."""
+    texts = [to_utf8(effect) for effect in effects]
+    while texts:
+        count = sum(size < _POST_BYTES for size in itertools.accumulate(len(text) + 1 for text in texts)) or 1
+        api.call("POST", path, chain, b"[" + b",".join(texts[:count]) + b"]")
+        del texts[:count], effects[:count]
+
+
 def apply(effect: Effect, key: str, chain: str | None, *, is_live: bool = False, retry: bool = False) -> None:
-    """Makes the API call that is equivalent to an effect of `key`. `retry` applies to output for sockets."""
+    """Makes the API call that is equivalent to a job, an append or a socket message of `key`. `retry` applies to output for sockets."""
     headers = {header: str(effect[name]) for name, header in _HEADERS.items() if name in effect}
     if is_live:
         headers["Ringside-Live"] = "true"
@@ -159,15 +175,7 @@ def apply(effect: Effect, key: str, chain: str | None, *, is_live: bool = False,
         api.call("POST", api.path("send", effect["send"]) + effect["path"], chain, body, headers)
     elif "append" in effect:
         api.call("POST", api.path("stream", key, effect["append"]), chain, body, headers)
-    elif "close" in effect:
-        api.call("POST", api.path("stream", key, effect["close"]), chain, headers={"Stream-Closed": "true", "Content-Type": "application/json"})
     elif "broadcast" in effect:
         api.call("POST", api.path("sockets", key) + api.query(**{"except": effect.get("except")}), chain, body, headers, retry=retry)
-    elif "socket" in effect:
-        api.call("POST", api.path("sockets", key, effect["socket"]), chain, body, headers, accepted="not_found", retry=retry)
-    elif "disconnect" in effect:
-        query = api.query(code=effect["code"], reason=effect["reason"] or None, **{"except": effect.get("except")})
-        api.call("DELETE", api.path("sockets", key, "" if effect["disconnect"] is True else effect["disconnect"]) + query, chain)
     else:
-        api.call("DELETE", api.path("messages", key, effect["cancel"]) + api.query(receiver=effect.get("receiver")), chain,
-                 accepted="not_found" if effect["if_exists"] else None)
+        api.call("POST", api.path("sockets", key, effect["socket"]), chain, body, headers, accepted="not_found", retry=retry)

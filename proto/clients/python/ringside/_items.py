@@ -11,14 +11,14 @@ from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from . import _api as api
-from ._effects import Effect
+from ._effects import Effect, post_list
 from ._json import loads, to_utf8
 
 # ringside's limits
 _NAME_BYTES, _BOUND_BYTES, _KEY_AND_NAME_BYTES, _CONTENT_BYTES = 1024, 2048, 2600, 2 ** 20
 _TURN_CHANGES, _TURN_BYTES = 10_000, 16 * 2 ** 20
 _PAGE_ITEMS, _NAMES_PER_CALL, _NAMED_BYTES = 1000, 100, 16 * 2 ** 20
-_JSON_DEPTH, _POST_BYTES = 200, 24 * 2 ** 20
+_JSON_DEPTH = 200
 _TARGET_BYTES = 8000  # leaves room for the rest of a request line of 8 KiB
 
 _PLAIN_IN_KEY = string.punctuation.replace("%", "")  # what ringside doesn't percent-encode when it stores a key
@@ -70,11 +70,7 @@ class Stored:
     def send_changes(self) -> None:
         """The changes stay buffered if this fails, so that the turn can't commit without them. Repeating them is harmless."""
         with self._lock:
-            texts = [to_utf8(effect) for effect in self.unsent]
-            while texts:  # escapes can make one turn's changes too large for one call
-                count = sum(size < _POST_BYTES for size in itertools.accumulate(len(text) + 1 for text in texts))
-                api.call("POST", self._path(), self._chain, b"[" + b",".join(texts[:count]) + b"]")
-                del texts[:count], self.unsent[:count]
+            post_list(self._path(), self._chain, self.unsent)
             self._unsent_names = set()
 
     def named(self, names: list[str]) -> Iterator[Entry]:

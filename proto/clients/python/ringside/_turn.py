@@ -7,12 +7,13 @@ import logging
 import re
 import uuid
 from collections.abc import Callable, Iterator, Mapping
+from datetime import datetime
 from typing import Any, NamedTuple, Self, Unpack
 from urllib.parse import quote, unquote
 
 from . import _api as api
 from ._effects import (Effect, SendOptions, StreamOptions, Usage, apply, check_limits, closing, entries_of, frame, is_plainly_valid, known_options,
-                       message, socket_id)
+                       message, post_list, socket_id)
 from ._items import InMemory, ItemReader, Items, Stored
 from ._json import loads, to_ascii, to_utf8
 from ._steps import Step
@@ -35,17 +36,18 @@ class Turn:
     """What one request reads and changes. A turn that a test makes needs no daemon, and `with turn:` makes it current."""
 
     # A misspelt field raises AttributeError, because it would store nothing.
-    __slots__ = ("key", "sender", "message_id", "attempt", "ttl", "alarm", "effects", "followed", "followed_from",
+    __slots__ = ("key", "sender", "message_id", "attempt", "scheduled_at", "ttl", "alarm", "effects", "followed", "followed_from",
                  "socket", "event", "attachment", "socket_ttl", "close_code",
                  "streams", "presence", "steps", "live_effects", "other_values", "other_items", "on_call",
                  "_value", "_large", "_items", "_step_names", "_chain", "_is_event", "_stored", "_attached", "_sent",
                  "_has_joined", "_failure", "_has_left", "_lacks_turn", "_token", "_usage")
 
     def __init__(self, key: str, value: Any = None, *, items: Mapping[str, Any] | None = None,
-                 sender: str = "", message_id: str = "", attempt: int = 0, steps: Mapping[str, Any] | None = None,
-                 socket: str = "", event: str = "", attachment: Any = None, close_code: int = 0):
+                 sender: str = "", message_id: str = "", attempt: int = 0, scheduled_at: datetime | None = None,
+                 steps: Mapping[str, Any] | None = None, socket: str = "", event: str = "", attachment: Any = None, close_code: int = 0):
         self._has_left = self._is_event = self._lacks_turn = False
         self.key, self.sender, self.message_id, self.attempt = key, sender, message_id, attempt
+        self.scheduled_at = scheduled_at  # in a job: the time that it was scheduled for, which is the same in every attempt
         self.ttl = ""  # the lifetime of the value: "30m". Assigning a mistyped `ttl`, `alarm` or `socket_ttl` raises ValueError
         self.alarm = ""  # "30s", a time of RFC 3339, or "off"
         self.effects: list[Effect] = []  # as in Ringside-Effects, but without the changes to items
@@ -382,8 +384,7 @@ class Turn:
         """Makes the effect's API call now, so that the handler can catch a refusal. The call joins the turn."""
         self._has_joined = True
         try:
-            while self.effects:  # ringside applies the header after the calls, so earlier effects must go first
-                apply(self.effects.pop(0), self.key, self._chain)
+            post_list("/v1/effects", self._chain, self.effects)  # ringside applies the header after the calls, so these must go first
         except Exception as error:
             self._failure = error
             raise
@@ -429,18 +430,17 @@ class Turn:
             calls.append(functools.partial(api.call, "PUT", api.path("state", self.key), self._chain, to_utf8(self._value), lifetime))
 
     def _write_effects(self, headers: dict[str, str], calls: list[Callable[[], object]]) -> None:
-        # ringside applies the header after the calls, so the header gets the last effects.
-        last, room = _last_that_fit(self.effects, _EFFECTS_BYTES - 1)
-        calls += [functools.partial(apply, effect, self.key, self._chain) for effect in self.effects[:len(self.effects) - len(last)]]
-        # Changes to items don't interact with other effects, so they can go separately, and then need only one call.
+        texts = _texts_if_they_fit(self.effects, _EFFECTS_BYTES - 1)
+        if self.effects and not texts:
+            calls.append(functools.partial(post_list, "/v1/effects", self._chain, list(self.effects)))
+        # Changes to items don't interact with other effects, so they can go separately.
         if self._items and isinstance(stored := self._items._source, Stored):
-            changes, _ = _last_that_fit(stored.unsent, room)
-            if len(changes) == len(stored.unsent):
-                last += changes
-            else:
+            changes = _texts_if_they_fit(stored.unsent, _EFFECTS_BYTES - 1 - sum(len(text) + 1 for text in texts))
+            if stored.unsent and not changes:
                 calls.append(stored.send_changes)
-        if last:
-            headers["Ringside-Effects"] = f"[{','.join(last)}]"
+            texts += changes
+        if texts:
+            headers["Ringside-Effects"] = f"[{','.join(texts)}]"
 
 
 def current() -> Turn:
@@ -454,6 +454,8 @@ def begin(fields: Mapping[str, str], cache: Cache) -> Turn:
     """Returns the turn of a request, given its headers with names in lower case."""
     key, sender = (unquote(fields.get(name, ""), errors="strict") for name in ("ringside-key", "ringside-sender"))
     turn = Turn(key, sender=sender, message_id=fields.get("ringside-message-id", ""), attempt=int(fields.get("ringside-attempt", 0)))
+    if scheduled_at := fields.get("ringside-scheduled-at"):
+        turn.scheduled_at = datetime.fromisoformat(scheduled_at)
     turn._chain = fields.get("ringside-call-chain", "")
     turn._lacks_turn = fields.get("ringside-turn") == "none"
     turn._is_event = any(name in fields for name in ("ringside-message-id", "ringside-alarm", "ringside-socket-event"))
@@ -468,15 +470,14 @@ def begin(fields: Mapping[str, str], cache: Cache) -> Turn:
     return turn
 
 
-def _last_that_fit(effects: list[Effect], room: int) -> tuple[list[str], int]:
-    """Returns the JSON of as many of the last effects as fit into `room` bytes, each with a separator, and the room that's left."""
+def _texts_if_they_fit(effects: list[Effect], room: int) -> list[str]:
+    """Returns the JSON of each effect, or nothing unless they all fit into `room` bytes, each with a separator."""
     texts: list[str] = []
-    for effect in reversed(effects):
-        if len(text := to_ascii(effect)) >= room:
-            break
-        texts.append(text)
-        room -= len(text) + 1
-    return texts[::-1], room
+    for effect in effects:
+        texts.append(to_ascii(effect))
+        if (room := room - len(texts[-1]) - 1) < 0:
+            return []
+    return texts
 
 
 def _broadcast(data: Any, except_: str, event: str) -> Effect:
