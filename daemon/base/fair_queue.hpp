@@ -47,12 +47,19 @@ class FairQueue {
   FairQueue(const FairQueue&) = delete;
   FairQueue& operator=(const FairQueue&) = delete;
 
-  // Takes a slot for the flow, unless none is free or a waiting entry could have it. Each slot counts `cost` times when
-  // flows are compared, so a flow with a cost of 8 gets an eighth of what a competing flow gets, but never nothing.
-  [[nodiscard]] bool try_acquire(const auto& name, std::size_t cost = 1) {
+  // Adds a flow that exists even while it is idle. Each of its slots counts `cost` times when flows are compared, so a
+  // flow with a cost of 8 gets an eighth of what a competing flow gets, but never nothing.
+  void declare(const auto& name, std::size_t cost) {
+    Flow& flow = find_or_add(name)->second;
+    flow.cost = cost;
+    flow.is_declared = true;
+  }
+
+  // Takes a slot for the flow, unless none is free or a waiting entry could have it.
+  [[nodiscard]] bool try_acquire(const auto& name) {
     const bool has_slot = running_ < limits_.slots;
     if ((!has_slot && running_ - limits_.slots >= limits_.reserve) || can_pop()) return false;
-    const auto flow = find_or_add(name, cost);
+    const auto flow = find_or_add(name);
     Flow& found = flow->second;
     if (!found.waiting.empty() || found.running >= found.limit || (!has_slot && found.running > 0))
       return false;
@@ -62,8 +69,8 @@ class FairQueue {
   }
 
   // Queues an entry. It may be able to start at once, so call pop() afterwards unless try_acquire() has just failed.
-  Ticket push(const auto& name, Entry entry, std::size_t cost = 1) {
-    const auto flow = find_or_add(name, cost);
+  Ticket push(const auto& name, Entry entry) {
+    const auto flow = find_or_add(name);
     auto& waiting = flow->second.waiting;
     waiting.push_back(std::move(entry));
     ++waiting_;
@@ -112,7 +119,7 @@ class FairQueue {
     limits_.slots = slots;
     limits_.reserve = reserve;
   }
-  // Overrides FairLimits::per_flow for as long as the flow exists. Does nothing if it doesn't. `limit` is at least 1.
+  // Overrides FairLimits::per_flow for as long as the flow exists. Does nothing if it doesn't.
   void set_flow_limit(const auto& name, std::size_t limit) {
     const auto flow = flows_.find(name);
     if (flow != flows_.end() && std::exchange(flow->second.limit, limit) != limit) reschedule(flow);
@@ -128,31 +135,32 @@ class FairQueue {
     const auto flow = flows_.find(name);
     return flow == flows_.end() ? 0 : flow->second.running;
   }
-  [[nodiscard]] bool empty() const { return flows_.empty(); }
+  [[nodiscard]] bool empty() const { return running_ == 0 && waiting_ == 0; }
 
  private:
   using Rank =
       std::pair<std::size_t, std::uint64_t>;  // the cost of the slots that a flow holds, and its turn
 
   struct Flow {
-    std::size_t cost, limit;
+    std::size_t limit;
     std::uint64_t turn;  // increases whenever the flow is served, which moves it behind its equals
-    std::size_t running = 0;
+    std::size_t running = 0, cost = 1;
+    bool is_declared = false;
     std::list<Entry> waiting{};
     std::optional<Rank> rank{};  // set while the flow is in ready_
   };
 
-  typename Flows::iterator find_or_add(const auto& name, std::size_t cost) {
+  typename Flows::iterator find_or_add(const auto& name) {
     const auto at = flows_.lower_bound(name);
     if (at != flows_.end() && at->first == name) return at;
-    return flows_.emplace_hint(at, name, Flow{cost, limits_.per_flow, ++last_turn_});
+    return flows_.emplace_hint(at, name, Flow{limits_.per_flow, ++last_turn_});
   }
 
   // Call after changing a flow. This may remove it.
   void reschedule(typename Flows::iterator at) {
     Flow& flow = at->second;
     if (flow.rank) ready_.erase(*std::exchange(flow.rank, std::nullopt));
-    if (flow.waiting.empty() && flow.running == 0) return void(flows_.erase(at));
+    if (flow.waiting.empty() && flow.running == 0 && !flow.is_declared) return void(flows_.erase(at));
     if (flow.waiting.empty() || flow.running >= flow.limit) return;
     ready_.emplace(flow.rank.emplace(flow.running * flow.cost, flow.turn), at);
   }

@@ -176,8 +176,6 @@ class KeyService {
   void on_sooner(std::function<void()> sooner);
   [[nodiscard]] Instant next_due(Lane);
   [[nodiscard]] std::optional<FiredTimer> take_due(Lane, Now);  // earliest due timer of all shards, if any
-  // Like next_due(), but doesn't arm the on_sooner() callback.
-  [[nodiscard]] Instant peek_due(Lane lane) const { return earliest_timer(lane).first; }
 
   // --- the store's threads
 

@@ -189,6 +189,7 @@ struct Loss {
 struct Alarm {
   std::string key;
   WallTime due;
+  std::string label{};  // the value of AlarmScan::label
 
   friend bool operator==(const Alarm&, const Alarm&) = default;
 };
@@ -206,6 +207,8 @@ struct AlarmScan {
   // The column of ringside_state to scan. A feature can name its summary column instead (store::Summary), if
   // that holds a due time. A page may then be unsorted, and may be short.
   std::string_view column = "alarm";
+  // For a feature's column: an SQL expression over the key's row in ringside_state, which yields text and never NULL.
+  std::string_view label = "''";
 };
 struct AlarmPage {
   std::vector<Alarm> alarms{};

@@ -25,6 +25,8 @@ inline constexpr std::string_view paused_path = "/v1/deliveries/paused";
 
 // Members tell each other about a delivery with these two headers. The first is absent on a first attempt.
 inline constexpr std::string_view attempt_field = "Ringside-Attempt", isolated_retry_field = "Ringside-Trial";
+// The message's queue, by which its receiver shares out the app's capacity.
+inline constexpr std::string_view queue_field = "Ringside-Job-Queue";
 
 // The header Ringside-Trial marks a delivery as an isolated retry. Its value is one of these words, which
 // says which of the message's isolated retries this is, followed by the encoded key of the outbox. "lost"

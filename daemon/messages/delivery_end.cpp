@@ -68,7 +68,8 @@ OwnResult result_of(const http::ResponseHead& head, const std::function<WallTime
   if (head.status / 100 == 2) return result_of_grpc(http::find(head.fields, "grpc-status").value_or("0"));
 
   OwnResult failure{.cause = "status " + std::to_string(head.status),
-                    .outcome = outcome_of_status(head.status)};
+                    .outcome = outcome_of_status(head.status),
+                    .is_rate_limited = head.status == 429};
   if (const auto pause = http::find(head.fields, http::Name::retry_after))
     failure.retry_after = parse_retry_after(*pause, now());
   if (const auto location = http::find(head.fields, http::Name::location);

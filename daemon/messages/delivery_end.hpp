@@ -26,8 +26,11 @@ struct OwnResult {
   std::string_view remedy{};          // empty: none is known
   Outcome outcome = Outcome::failed;  // only meaningful with End::failed
   Millis retry_after{};
-  std::string field{};  // value of the response header named by Delivery::send()'s `field`
+  std::string field{};           // value of the response header named by Delivery::send()'s `field`
+  bool is_rate_limited = false;  // the app responded with 429
 
+  // Whether the receiver had no capacity for the request, which therefore hasn't run.
+  [[nodiscard]] bool is_busy() const { return end == End::failed && outcome == Outcome::busy; }
   // Whether the request failed, and certainly did not reach the app.
   [[nodiscard]] bool was_not_run() const {
     return end == End::failed && (outcome == Outcome::busy || outcome == Outcome::unavailable);

@@ -57,7 +57,7 @@ GET  /v1/pauses               list paths whose deliveries are paused (PUT and DE
 )";
 
 std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup& setup) {
-  return std::make_unique<Node>(setup.key_service, setup.metrics.state);
+  return std::make_unique<Node>(setup.key_service, setup.metrics.state, setup.config.app.max_concurrency);
 }
 
 }  // namespace

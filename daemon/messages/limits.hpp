@@ -23,13 +23,15 @@ inline constexpr std::size_t outbox_bytes = 8 * 1024 * 1024;
 // A turn that handles a message may exceed both limits by this factor. Otherwise, handlers that send messages
 // would deadlock once the outboxes are full.
 inline constexpr std::size_t outbox_reserve_factor = 2;
-// Most concurrent deliveries from one key to other keys, with at most one per receiver.
+// Most concurrent deliveries of one queue from one key to other keys, with at most one per receiver.
 inline constexpr std::size_t outbox_in_flight = 16;
 inline constexpr std::size_t receiver_in_flight = 8;  // most deliveries from one member to one key
-// Most concurrent deliveries to any one other member, and to all other members together. These don't count
-// against alarms_at_once.
+// Most concurrent deliveries to any one other member, and to all other members together.
 inline constexpr std::size_t member_in_flight = 128, members_in_flight = 256;
-inline constexpr std::size_t deliveries_waiting = 100'000;  // most deliveries waiting for a free slot
+// Most deliveries that one member has begun and not finished. This stays below the default of forward.in_flight.
+inline constexpr std::size_t deliveries_in_flight = 960;
+// Most keys that wait in memory to send a message. The others are left in the store until there is room.
+inline constexpr std::size_t deliveries_waiting = 100'000;
 inline constexpr auto message_every_min = 100ms;
 inline constexpr auto message_pause_max = 4min;      // cap of the retry backoff, before jitter
 inline constexpr auto message_retry_time = 24h;      // a message is dead-lettered after failing this long
@@ -44,21 +46,18 @@ inline constexpr std::size_t paused_paths = 100;
 inline constexpr int counted_outboxes = 200'000;  // most keys per shard whose due messages are counted
 inline constexpr auto message_late = 5min;        // a message that is overdue this long causes a warning
 inline constexpr auto members_ask_time = 1s;      // time for members to list their deliveries or pause a path
-inline constexpr std::size_t alarms_at_once = 64;  // most concurrent deliveries to the member's own app
-// Most additional deliveries that the app has finished and that are only waiting for their commit.
-inline constexpr std::size_t deliveries_committing = 192;
-// A delivery without a response for this long counts as slow, and no longer counts against alarms_at_once.
-inline constexpr auto alarm_slow_time = 5s;
-inline constexpr auto alarm_queued_time = 1s;  // a delivery that took this long may have queued in the app
-// Most deliveries older than alarm_slow_time. All deliveries together stay below forward.in_flight.
-inline constexpr std::size_t alarms_slow = 448;
-inline constexpr auto alarm_poll = 1s;                  // interval at which the store is polled for alarms
-inline constexpr auto alarm_ahead = 2s;                 // a poll fetches alarms due within this time
+inline constexpr std::size_t jobs_at_once = 64;   // most deliveries that a member lets its app handle at once
+// Further slots of each limit on deliveries, which only go to queues that have no slot.
+inline constexpr std::size_t queue_reserve = 8;
+inline constexpr std::size_t jobs_waiting = 2048;  // most deliveries that wait at their receiver for a slot
+// A delivery without a response for this long counts as slow, and no longer counts against jobs_at_once.
+inline constexpr auto job_slow_time = 5s;
+inline constexpr auto job_queued_time = 1s;    // a delivery that took this long may have queued in the app
+inline constexpr std::size_t slow_jobs = 448;  // most deliveries that count as slow
+inline constexpr auto alarm_poll = 1s;         // interval at which the store is polled for alarms
+inline constexpr auto alarm_ahead = 2s;        // a poll fetches alarms due within this time
 inline constexpr std::size_t failing_timers = 100'000;  // most keys that wait in memory to retry a failure
-// A sweep (a scan of stored alarms, oldest first) pauses while this many alarms await their first attempt.
+// A sweep (a scan of overdue alarms in the store) pauses while this many timers have yet to fire.
 inline constexpr std::size_t alarms_untried = 20'000;
-// Extra delivery slots reserved for urgent events (EventProducer::is_urgent), on top of those for other
-// messages.
-inline constexpr std::size_t urgent_at_once = 8;
 
 }  // namespace ringside::limits

@@ -8,8 +8,9 @@
 
 namespace ringside::messages {
 
-Node::Node(keys::KeyService& service, obs::StateMetrics& metrics)
+Node::Node(keys::KeyService& service, obs::StateMetrics& metrics, int max_concurrency)
     : FeatureNode(type_tag<Node>),
+      job_slots(max_concurrency),
       outboxes([this] { return paused(); }, [this](const Cancelled& message) { deliveries.cancel(message); }),
       metrics_(metrics) {
   service.add_store_poll(*this);

@@ -10,6 +10,7 @@
 
 #include "daemon/key_service/key_service.hpp"
 #include "daemon/messages/delivery_guard.hpp"
+#include "daemon/messages/job_slot_stage.hpp"
 #include "daemon/messages/model/outboxes.hpp"
 #include "daemon/messages/tables.hpp"
 #include "daemon/worker/exchange/feature.hpp"
@@ -18,7 +19,7 @@ namespace ringside::messages {
 
 class Node final : public worker::FeatureNode, keys::StorePoll {
  public:
-  Node(keys::KeyService&, obs::StateMetrics&);
+  Node(keys::KeyService&, obs::StateMetrics&, int max_concurrency);
 
   [[nodiscard]] keys::PartType& part_type() override { return outboxes; }
   [[nodiscard]] std::unique_ptr<worker::FeatureWorker> make_worker(worker::WorkerSetup) override;
@@ -29,6 +30,7 @@ class Node final : public worker::FeatureNode, keys::StorePoll {
   [[nodiscard]] store::Answer<void> reload_paused_paths(store::Sql&, keys::StoreHealth&);
 
   SharedDeliveries deliveries;
+  SharedJobSlots job_slots;
   Outboxes outboxes;
 
  private:

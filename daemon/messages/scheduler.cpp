@@ -5,12 +5,12 @@
 #include <algorithm>
 #include <boost/asio/post.hpp>
 
+#include "daemon/base/retry_after.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/calendar/cron.hpp"
 #include "daemon/key_service/store_threads.hpp"
 #include "daemon/messages/delivery_call.hpp"
 #include "daemon/messages/wire.hpp"
-#include "daemon/obs/log.hpp"
 #include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/state/adapter.hpp"
 #include "daemon/worker/state/placement.hpp"
@@ -20,10 +20,12 @@ namespace {
 
 using keys::Lane;
 
-// Deliveries beyond the app's concurrency would only wait in its queue, ahead of client requests.
-std::size_t deliveries_at_once(const config::Config& config) {
-  const auto most = static_cast<std::size_t>(config.app.max_concurrency);
-  return most == 0 ? limits::alarms_at_once : std::min(most, limits::alarms_at_once);
+// Firing more timers in one go would delay the worker's connections.
+constexpr int timers_per_run = 256;
+
+// Enough deliveries are prepared to refill all of the app's slots for jobs.
+FairLimits backlog_limits(const config::Config& config) {
+  return {.slots = job_limits(config.app.max_concurrency).slots, .reserve = limits::queue_reserve};
 }
 
 // Whether the app is handling only the requests that let moved keys be released. Otherwise some slots must
@@ -35,16 +37,15 @@ bool serves_only_moves(const worker::Context& context) {
          !(view.routes && routes::has_pinning_route(*view.routes));
 }
 
-// Leaves half of the app's slots for other requests.
-std::size_t moves_at_once(const config::Config& config) {
-  const auto most = static_cast<std::size_t>(config.app.max_concurrency);
-  return most == 0 ? limits::alarms_at_once : std::clamp<std::size_t>(most / 2, 1, limits::alarms_at_once);
-}
-
-// Uses half of forward.in_flight. The other half is for the calls with which these handlers save their state,
-// which would otherwise be rejected.
-std::size_t awaited_moves_at_once(const config::Config& config) {
-  return static_cast<std::size_t>(std::max(1, config.forward.in_flight / 2));
+// The limit on requests in flight for any lane but Lane::stored.
+std::size_t requests_at_once(const worker::Context& context, Lane lane) {
+  const config::Config& config = context.config;
+  // The other half of forward.in_flight is for the calls with which these handlers save their state, which would
+  // otherwise be rejected.
+  if (lane == Lane::awaited) return static_cast<std::size_t>(std::max(1, config.forward.in_flight / 2));
+  const auto slots = static_cast<std::size_t>(config.app.max_concurrency);
+  if (lane == Lane::memory || slots == 0) return limits::jobs_at_once;
+  return std::clamp<std::size_t>(serves_only_moves(context) ? slots : slots / 2, 1, limits::jobs_at_once);
 }
 
 // Returns the value of Ringside-Trial, or an empty string if the attempt is not an isolated retry (one that
@@ -90,6 +91,12 @@ void add_on_dead_notice(keys::Operations& changes, const OutboxPtr& outbox, Mess
 
 // --- Delivery: sends the request for one due timer
 
+Delivery::Delivery(Scheduler& scheduler, worker::Context& context)
+    : row(context),
+      scheduler_(scheduler),
+      exchange_(context, *this),
+      retry_timer_(context.timers, [this] { scheduler_.send_if_ours(*this); }) {}
+
 void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResult&)> then,
                     std::string_view field) {
   request.key = due.key;
@@ -103,10 +110,12 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
     request.feature_fields = {
         {{attempt_field, attempt},
          {isolated_retry_field, isolated_retry},
+         {queue_field, due.queue},
          {scheduler_.node_.outboxes.event_producer().field, due.message->options().event}}};
     request.receiver = due.message->receiver;
     request.link = due.message->trace;
     if (due.message->has_sender) request.sender = due.key;
+    if (due.has_permit && !std::exchange(due.has_used_permit, true)) scheduler_.permits_.started(due.queue);
   }
   unsent_body_ = request.body;
   wanted_header_ = field;
@@ -116,13 +125,10 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
   more_body();
 }
 
-// Frees the delivery's slot before its commit completes. Otherwise the app would be idle during each commit,
-// and commit batches would be small.
-void Delivery::app_is_done() {
-  if (!slot_ || scheduler_.committing_count_ == limits::deliveries_committing) return;
-  is_committing_ = true;
-  ++scheduler_.committing_count_;
-  leave_window();
+void Delivery::admitted() {
+  if (backlog_ == nullptr) return;
+  std::exchange(backlog_, nullptr)->release(due.queue);
+  scheduler_.start_due_deliveries_soon();
 }
 
 void Delivery::send_reply(const http::ResponseHead& head, bool end) {
@@ -150,6 +156,7 @@ void Delivery::finish(DueEnd end) {
       scheduler_.node_.outboxes.ended(table, due, end, scheduler_.service_.now());
     });
   scheduler_.destinations_.release(due);
+  release_permit();
   release();
 }
 
@@ -157,17 +164,18 @@ void Delivery::finish(const OwnResult& result) {
   scheduler_.record_attempt_result(*this, result);
 }
 
-void Delivery::leave_window() {
-  if (slot_) window_->end(*std::exchange(slot_, std::nullopt), Clock::now());
-  scheduler_.start_due_deliveries_soon();
+void Delivery::release_permit() {
+  if (std::exchange(due.has_permit, false))
+    scheduler_.permits_.release(due.queue, due.has_used_permit, queue_pause_);
 }
 
 void Delivery::release() {
+  admitted();
   snapshot = {};
   due.message.reset();
-  scheduler_.committing_count_ -= std::exchange(is_committing_, false);
+  --scheduler_.in_flight_.of(lane_);
   scheduler_.spare_deliveries_.push_back(this);
-  leave_window();
+  scheduler_.start_due_deliveries_soon();
 }
 
 // --- which timers are due
@@ -177,10 +185,14 @@ Scheduler::Scheduler(worker::Context& context, Node& node, WorkerDeliveries& rec
       service_(*context.key_service),
       node_(node),
       incoming_deliveries_(received),
-      destinations_(deliveries_at_once(context.config) / 4),
-      windows_{{SendWindow(deliveries_at_once(context.config), limits::alarms_slow),
-                SendWindow(limits::alarms_at_once, 0), SendWindow(moves_at_once(context.config), 0),
-                SendWindow(awaited_moves_at_once(context.config), 0)}},
+      app_queues_(backlog_limits(context.config)),
+      own_queues_(backlog_limits(context.config)),
+      unknown_queues_({.slots = limits::jobs_at_once}),
+      permits_(context, node,
+               [this](Due due) {
+                 app_queues_.push(std::move(due));
+                 start_due_deliveries_soon();
+               }),
       next_poll_(context.timers, [this] { poll_store(); }),
       next_due_(context.timers, [this] { start_due_deliveries(); }) {
   service_.on_sooner([this] { boost::asio::post(context_.io, [this] { start_due_deliveries_soon(); }); });
@@ -205,6 +217,13 @@ void Scheduler::on_ring() {
                                                 ring_changed_at_.time_since_epoch().count(), 0);
 }
 
+void Scheduler::drain(std::function<void()> on_idle) {
+  on_idle_ = std::move(on_idle);
+  permits_.drain();
+  for (Delivery& delivery : deliveries_)
+    if (delivery.retry_timer_.pending()) delivery.retry_timer_.after({});
+}
+
 void Scheduler::cut(worker::Cut what) {
   for (const Delivery& delivery : deliveries_) delivery.exchange_->cut(what);
 }
@@ -225,7 +244,6 @@ ring::Slices Scheduler::own_slices() const {
 
 void Scheduler::poll_store() {
   next_poll_.after(limits::alarm_poll);
-  stalled_count_ = destinations_.count_stalled();
   if (context_.view->app.state == api::AppState::up) {
     ring::Slices rest = own_slices();
     std::map<keys::ServerId, ring::Slices> slices;
@@ -236,28 +254,36 @@ void Scheduler::poll_store() {
     }
     for (const auto& [server, server_slices] : slices)
       for (const bool of_messages : {false, true}) polls_.try_emplace({server, of_messages});
-    if (const PausedPathsPtr paused = node_.paused();
-        !polls_.empty() && std::exchange(paused_, *paused) != *paused)
-      for (auto& [id, polls] : polls_) polls.set_slow(id.second && !paused->patterns.empty());
+    const PausedPathsPtr paused = node_.paused();
+    bool has_new_room = std::exchange(paused_, *paused) != *paused;
+    for (Backlog* backlog : {&app_queues_, &own_queues_, &unknown_queues_})
+      has_new_room = backlog->take_sweep_request() || has_new_room;
     const Now now = service_.now();
-    for (auto& [id, polls] : polls_) polls.tick(now, slices[id.first], service_.peek_due(Lane::stored));
+    for (auto& [id, polls] : polls_) {
+      if (has_new_room) polls.sweep_soon();
+      polls.tick(now, slices[id.first]);
+    }
   }
   read_due_pages();
 }
 
-// Stalled deliveries are left out of the backlog, so that a hung receiver or member cannot stop the polling.
+// Keys that are waiting for their turn aren't counted, so that a backlog or a hung receiver cannot stop the polling.
 void Scheduler::read_due_pages() {
-  const std::size_t untried = node_.outboxes.untried();
+  const std::size_t untried = node_.outboxes.untried(), waiting = app_queues_.size() + own_queues_.size() +
+                                                                  unknown_queues_.size() +
+                                                                  destinations_.waiting();
   for (auto& [source, polls] : polls_) {
-    auto scan = polls.next(untried - std::min(untried, stalled_count_));
+    auto scan = polls.next(untried - std::min(untried, waiting));
     if (!scan) continue;
-    if (source.second) scan->column = next_due_column;
+    if (source.second) std::tie(scan->column, scan->label) = std::pair(next_due_column, only_queue_sql());
     context_.store->scan_alarms(
         source.first, std::move(*scan), [this, id = source](store::Answer<keys::AlarmPage> result) {
           boost::asio::post(context_.io, [this, id, page = std::move(result)]() mutable {
             if (!page)
               return polls_[id].failed();  // the store's thread logs it, and the next poll tries again
             std::ranges::sort(page->alarms, {}, &keys::Alarm::due);
+            if (!id.second)
+              for (keys::Alarm& alarm : page->alarms) alarm.label = alarm_queue;
             set_timers_for(page->alarms);
             polls_[id].read(*page);
             read_due_pages();
@@ -269,6 +295,7 @@ void Scheduler::read_due_pages() {
 void Scheduler::set_timers_for(std::span<const keys::Alarm> alarms) {
   const std::string_view self = context_.self_address;
   for (const keys::Alarm& alarm : alarms) {
+    if (backlog_of(alarm.label).is_full(alarm.label)) continue;
     const ownership::Place place = worker::place_of(context_, alarm.key);
     const auto owner = [&] {
       return worker::place_of(context_, alarm.key, ring::fingerprint32(alarm.key), {}, {}).member;
@@ -290,69 +317,93 @@ void Scheduler::start_due_deliveries_soon() {
   });
 }
 
-std::optional<Due> Scheduler::take_due(Lane lane, Now now) {
-  auto fired = service_.take_due(lane, now);
-  if (!fired) return std::nullopt;
-  return Due{.key = std::move(fired->key), .what = std::move(fired->what)};
-}
-
-// Resumed deliveries and due timers alternate, so that a backlog of either does not starve the other.
-std::optional<Due> Scheduler::take_resumed_or_due(Lane lane, Now now) {
-  if (lane != Lane::stored || !destinations_.can_resume()) return take_due(lane, now);
-  auto due = was_last_resumed_ ? take_due(lane, now) : std::nullopt;
-  was_last_resumed_ = !due;
-  return due ? std::move(due) : destinations_.resume();
-}
-
 void Scheduler::start_due_deliveries() {
   if (on_idle_ && idle()) on_idle_();
   if (on_idle_) return;
   const Now now = service_.now();
-  if (const auto& config = context_.config; config.app.max_concurrency > 0)
-    windows_.of(Lane::moved)
-        .resize(serves_only_moves(context_) ? deliveries_at_once(config) : moves_at_once(config));
-  while (urgent_window_.opens_at() <= now.steady && service_.peek_due(Lane::stored) == urgent_time) {
-    auto due = take_due(Lane::stored, now);
-    if (!due) break;
-    deliver(Lane::stored, urgent_window_, std::move(*due), now);
-  }
   Instant wake_at = never;
-  for (const Lane lane : keys::lanes) {
-    SendWindow& window = windows_.of(lane);
-    while (auto due = window.opens_at() <= now.steady ? take_resumed_or_due(lane, now) : std::nullopt)
-      deliver(lane, window, std::move(*due), now);
-    const Instant next =
-        lane == Lane::stored && destinations_.can_resume() ? now.steady : service_.next_due(lane);
-    wake_at = std::min(wake_at, std::max(next, window.opens_at()));
-  }
+  for (const Lane lane : keys::lanes)
+    wake_at = std::min(wake_at, lane == Lane::stored ? start_messages(now) : start_timers(lane, now));
   if (wake_at != never) next_due_.at(wake_at);
   read_due_pages();
-
-  if (const std::size_t slow = windows_.of(Lane::stored).slow();
-      slow > 0 && slow_log_throttle_.due(now.steady))
-    obs::log(
-        obs::Level::warn, "alarms_slow",
-        {{"count", std::uint64_t{slow}},
-         {"cause", "the app has not responded to these within " + print_duration(limits::alarm_slow_time) +
-                       ", so other alarms and messages are late"},
-         {"remedy",
-          "make the handler respond sooner; if the app can only handle a few requests at once, set "
-          "app.max_concurrency"}});
 }
 
-void Scheduler::deliver(Lane lane, SendWindow& window, Due due, Now now) {
+Instant Scheduler::start_timers(Lane lane, Now now) {
+  if (const Instant next = service_.next_due(lane); next > now.steady) return next;
+  while (in_flight_.of(lane) < requests_at_once(context_, lane)) {
+    auto fired = service_.take_due(lane, now);
+    if (!fired) return service_.next_due(lane);
+    deliver(lane, nullptr, {.key = std::move(fired->key), .what = std::move(fired->what)}, now);
+  }
+  return never;
+}
+
+// Timers fire even if nothing can be sent now, because a key only competes for its turn once it is in its queue.
+Instant Scheduler::start_messages(Now now) {
+  start_queued(now);
+  for (int count = 0; count < timers_per_run; ++count) {
+    auto fired = service_.take_due(Lane::stored, now);
+    if (!fired) break;
+    start_or_queue(
+        {.key = std::move(fired->key), .queue = std::any_cast<std::string>(std::move(fired->what))}, now);
+  }
+  return service_.next_due(Lane::stored);
+}
+
+Backlog& Scheduler::backlog_of(std::string_view queue) {
+  return queue.empty() ? unknown_queues_ : queue.starts_with(own_queue_prefix) ? own_queues_ : app_queues_;
+}
+
+void Scheduler::start_or_queue(Due due, Now now) {
+  Backlog& backlog = backlog_of(due.queue);
+  const bool needs_permit = &backlog == &app_queues_ && permits_.is_limited(due.queue);
+  if (!needs_permit && has_room_for_message() && backlog.try_start(due.queue))
+    return deliver(Lane::stored, &backlog, std::move(due), now);
+  if (!backlog.admit(due.queue))
+    return service_.with_key(
+        due.key, [&](keys::Table& table) { node_.outboxes.ended(table, due, DueEnd::elsewhere, now); });
+  needs_permit ? permits_.acquire(std::move(due)) : backlog.push(std::move(due));
+}
+
+// The sources take turns, because there may not be room for all of them.
+void Scheduler::start_queued(Now now) {
+  for (bool has_started = true; std::exchange(has_started, false);) {
+    for (Backlog* backlog : {&own_queues_, &unknown_queues_, &app_queues_}) {
+      auto due = has_room_for_message() ? backlog->pop() : std::nullopt;
+      if (!due) continue;
+      has_started = true;
+      if (backlog != &app_queues_ || due->has_permit || !permits_.is_limited(due->queue)) {
+        deliver(Lane::stored, backlog, std::move(*due), now);
+      } else {  // a reload has limited the queue in the meantime
+        backlog->release(due->queue);
+        start_or_queue(std::move(*due), now);
+      }
+    }
+    if (auto due = has_room_for_message() ? destinations_.resume() : std::nullopt) {
+      has_started = true;
+      deliver(Lane::stored, nullptr, std::move(*due), now);
+    }
+  }
+}
+
+// `backlog` is where the delivery holds a slot, if anywhere.
+void Scheduler::deliver(Lane lane, Backlog* backlog, Due due, Now now) {
   if (spare_deliveries_.empty()) spare_deliveries_.push_back(&deliveries_.emplace_back(*this, context_));
   Delivery& delivery = *spare_deliveries_.back();
   spare_deliveries_.pop_back();
+  ++in_flight_.of(lane);
   delivery.due = std::move(due);
   delivery.lane_ = lane;
-  delivery.window_ = &window;
-  delivery.slot_ = window.begin(now.steady);
+  delivery.backlog_ = backlog;
+  delivery.queue_pause_ = {};
   delivery.began_at_ = now.wall;
   delivery.has_attempt_marker_ = delivery.is_message_gone_ = false;
-  if (lane != Lane::stored) return adapter_->deliver(delivery);
+  lane == Lane::stored ? send_if_ours(delivery) : adapter_->deliver(delivery);
+}
+
+void Scheduler::send_if_ours(Delivery& delivery) {
   const keys::ServerId server = service_.store.server_of(ring::fingerprint32(delivery.due.key));
-  if (serves_key(delivery.due.key) && service_.member_lease.is_valid(server))
+  if (!on_idle_ && serves_key(delivery.due.key) && service_.member_lease.is_valid(server))
     return read_row_and_send(delivery);
   if (!delivery.due.message && is_pinned_elsewhere(delivery.due.key)) return ask_pin_holder(delivery);
   delivery.finish(DueEnd::elsewhere);
@@ -360,45 +411,55 @@ void Scheduler::deliver(Lane lane, SendWindow& window, Due due, Now now) {
 
 // --- messages
 
-// Reads the key's row and sends its next message. A message that has waited for a permit may have been
+// Reads the key's row and sends its next message. A message that has waited for its destination may have been
 // cancelled or paused in the meantime. The row is opened for a change, so that nothing is sent while the
 // store would be unable to record the result.
 void Scheduler::read_row_and_send(Delivery& delivery) {
   Due& due = delivery.due;
+  const bool has_waited = due.message != nullptr;
   const auto claim = [this, &delivery, &due](const keys::StateSnapshot& snapshot) {
     delivery.snapshot = snapshot;
     if (!due.message)
-      due.message = service_.with_key(
-          due.key, [&](keys::Table& table) { return node_.outboxes.claim(table, due.key, service_.now()); });
+      due.message = service_.with_key(due.key, [&](keys::Table& table) {
+        return node_.outboxes.claim(table, due.key, due.queue, service_.now());
+      });
     return std::optional<keys::Change>();
   };
-  const auto then = [this, &delivery, &due](const worker::RowEdit::End& end) {
+  const auto then = [this, &delivery, &due, has_waited](const worker::RowEdit::End& end) {
     if (!end) return delivery.finish(DueEnd::failed);
-    if (!due.message) return delivery.release();
-    if (!due.permits.empty() &&
+    if (!due.message) {
+      delivery.release_permit();
+      return delivery.release();
+    }
+    if (has_waited &&
         (!has_message(delivery.snapshot, due.message->id) || node_.paused()->has(due.message->path())))
       return delivery.finish();
-    due.message->receiver == due.key ? begin_attempt(delivery) : take_permits(delivery);
+    due.message->receiver == due.key ? begin_attempt(delivery) : take_destination_slots(delivery);
   };
   delivery.row.start(due.key, worker::RowEdit::Kind::change, claim, then,
                      {.awaits_store = false, .rereads = false});
 }
 
-// The send window (the limit on requests in flight) protects this node's app, so a delivery to another member
-// gives up its slot in the window.
-void Scheduler::take_permits(Delivery& delivery) {
-  const std::string& receiver = delivery.due.message->receiver;
-  const std::string member(worker::place_of(context_, receiver).member.address);
+// A delivery to another member doesn't wait for this member's app, so it frees its slot in the backlog at once.
+void Scheduler::take_destination_slots(Delivery& delivery) {
+  const std::string_view member = worker::place_of(context_, delivery.due.message->receiver).member.address;
   const bool is_local = member == context_.self_address;
-  const Destinations::Limit permits[] = {{"k" + receiver, limits::receiver_in_flight},
-                                         {"m" + member, limits::member_in_flight},
-                                         {"", limits::members_in_flight}};
   using enum Destinations::Taken;
-  const auto taken = destinations_.take(delivery.due, std::span(permits).first(is_local ? 1 : 3));
+  const auto taken = destinations_.take(delivery.due, is_local ? std::string_view() : member);
   if (taken == waits) return delivery.release();
-  if (taken == too_many_wait) return record_attempt_result(delivery, {.outcome = OwnResult::Outcome::busy});
-  if (!is_local) delivery.leave_window();
+  if (taken == too_many_wait) return delivery.finish(DueEnd::elsewhere);
+  if (!is_local) delivery.admitted();
   begin_attempt(delivery);
+}
+
+// A busy receiver hasn't run the message, so there is nothing to store. The delivery lets others use its slots meanwhile.
+void Scheduler::retry_later(Delivery& delivery) {
+  delivery.admitted();
+  destinations_.release(delivery.due);
+  start_due_deliveries_soon();
+  const Millis pause = on_idle_ ? Millis::zero() : with_jitter(backoff_after(1), context_.rng);
+  delivery.began_at_ = service_.now().wall + pause;
+  delivery.retry_timer_.after(pause);
 }
 
 // Whether the message was already due before its key moved to this member. If so, it may have crashed the
@@ -470,6 +531,8 @@ void Scheduler::send_message(Delivery& delivery) {
 void Scheduler::record_attempt_result(Delivery& delivery, const OwnResult& result) {
   Due& due = delivery.due;
   const Message& message = *due.message;
+  if (result.is_busy() && !delivery.has_attempt_marker_) return retry_later(delivery);
+  if (result.is_rate_limited) delivery.queue_pause_ = result.retry_after;
   switch (end_of_delivery(due.key, message, result, delivery.has_attempt_marker_,
                           [&] { return serves_key(due.key); })) {
     case DeliveryEnd::cancelled: return delivery.finish();

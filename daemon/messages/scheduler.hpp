@@ -11,7 +11,10 @@
 //
 // A turn is a request's exclusive access to its key, and its changes are committed together. An adapter
 // serves some keys to the app through another protocol. A lane is a class of timers with its own limit on
-// requests in flight, called its window. Lane::stored has the messages and alarms.
+// requests in flight. Lane::stored has the messages and alarms.
+//
+// A due message may have to wait in four places, none of which writes to the store: for a permit if its queue is limited
+// (QueuePermits), for its queue's turn (Backlog), for its destination (Destinations), and at its receiver (JobSlots).
 #pragma once
 
 #include <deque>
@@ -20,8 +23,10 @@
 
 #include "daemon/messages/delivery_log.hpp"
 #include "daemon/messages/model/alarm_polls.hpp"
-#include "daemon/messages/model/send_limits.hpp"
+#include "daemon/messages/model/backlog.hpp"
+#include "daemon/messages/model/destinations.hpp"
 #include "daemon/messages/node.hpp"
+#include "daemon/messages/queue_permits.hpp"
 #include "daemon/worker/exchange/exchange_handle.hpp"
 #include "daemon/worker/state/own_call.hpp"
 #include "daemon/worker/state/row_edit.hpp"
@@ -33,8 +38,7 @@ class Scheduler;
 // The handling of one due timer. The objects are reused, to avoid allocations for each timer.
 class Delivery final : worker::Downstream {
  public:
-  Delivery(Scheduler& scheduler, worker::Context& context)
-      : row(context), scheduler_(scheduler), exchange_(context, *this) {}
+  Delivery(Scheduler&, worker::Context&);
 
   // Sends a request for the timer's key. `then` is always called asynchronously, and the request body must
   // remain valid until then. `field` names a response header to copy into OwnResult::field.
@@ -51,24 +55,21 @@ class Delivery final : worker::Downstream {
  private:
   friend class Scheduler;
 
-  // The exchange calls these five. app_is_done() means that the app has responded, though its commit may
-  // still be pending. The next three pass on the response, and more_body() asks for more of the request.
-  void app_is_done() override;
+  // The exchange calls these five. admitted() frees the delivery's slot in its Backlog. The next three pass on the
+  // response, and more_body() asks for more of the request.
+  void admitted() override;
   void send_reply(const http::ResponseHead&, bool end) override;
   void send_reply_end(const http::Trailers&) override;
   void abort_reply() override { post_result(); }
   void more_body() override { exchange_.send_body(unsent_body_); }
-  void post_result();   // schedules the call of `on_result_`
-  void leave_window();  // frees the delivery's slot for another request
-  void release();       // makes the object available for the next timer
+  void post_result();  // schedules the call of `on_result_`
+  void release_permit();
+  void release();  // makes the object available for the next timer
 
   Scheduler& scheduler_;
   keys::Lane lane_{};
-  SendWindow* window_ = nullptr;  // the window that `slot_` belongs to
-  // nullopt if the request is not, or no longer, for this node's app.
-  std::optional<SendWindow::Slot> slot_;
-  // The app has responded, and the delivery is only waiting for the store.
-  bool is_committing_ = false;
+  Backlog* backlog_ = nullptr;       // where the delivery holds a slot; null: it holds none
+  Millis queue_pause_{};             // how long the app has asked the whole queue to wait
   bool has_attempt_marker_ = false;  // the attempt may have stored an attempt marker (PoisonStatus)
   bool is_message_gone_ = false;     // the message was cancelled or replaced before it was sent
   WallTime began_at_{};
@@ -77,6 +78,7 @@ class Delivery final : worker::Downstream {
   OwnResult result_;
   bool awaits_grpc_status_ = false;  // the result is in the gRPC status, which is still to come
   worker::ExchangeHandle exchange_;
+  net::Timer retry_timer_;  // pending while the receiver is busy
 };
 
 // An adapter (worker/state/adapter.hpp) sends the requests for its own keys.
@@ -96,10 +98,11 @@ class Scheduler {
   void set_adapter(TimerAdapter& adapter) { adapter_ = &adapter; }  // required if Context::adapter is set
   void start();
   // The view is this member's current picture of the cluster.
-  void on_ring();         // call when the view has a new ring
-  void cut(worker::Cut);  // aborts the selected kind of requests in flight
+  void on_ring();                         // call when the view has a new ring
+  void on_view() { permits_.on_view(); }  // call for any new view
+  void cut(worker::Cut);                  // aborts the selected kind of requests in flight
   // Stops starting deliveries. `on_idle` is called when all deliveries in flight have ended.
-  void drain(std::function<void()> on_idle) { on_idle_ = std::move(on_idle); }
+  void drain(std::function<void()> on_idle);
   [[nodiscard]] bool idle() const { return spare_deliveries_.size() == deliveries_.size(); }
 
  private:
@@ -108,14 +111,22 @@ class Scheduler {
   [[nodiscard]] ring::Slices own_slices() const;  // the hash ranges that may contain keys of this node
   void poll_store();
   void read_due_pages();
-  void set_timers_for(std::span<const keys::Alarm>);
+  void set_timers_for(std::span<const keys::Alarm>);  // each Alarm::label is a queue
   void start_due_deliveries_soon();
   void start_due_deliveries();
-  [[nodiscard]] std::optional<Due> take_due(keys::Lane, Now);
-  [[nodiscard]] std::optional<Due> take_resumed_or_due(keys::Lane, Now);
-  void deliver(keys::Lane, SendWindow&, Due, Now);
+  [[nodiscard]] Instant start_messages(Now);  // these two return when they need to be called again
+  [[nodiscard]] Instant start_timers(keys::Lane, Now);
+  [[nodiscard]] bool has_room_for_message() const {
+    return in_flight_.of(keys::Lane::stored) < limits::deliveries_in_flight;
+  }
+  [[nodiscard]] Backlog& backlog_of(std::string_view queue);
+  void start_or_queue(Due, Now);
+  void start_queued(Now);
+  void deliver(keys::Lane, Backlog*, Due, Now);
+  void send_if_ours(Delivery&);
   void read_row_and_send(Delivery&);
-  void take_permits(Delivery&);  // applies the limits per receiving key and member
+  void take_destination_slots(Delivery&);  // applies the limits per receiving key and member
+  void retry_later(Delivery&);
   void begin_attempt(Delivery&);
   [[nodiscard]] bool is_inherited(const Due&) const;  // was due before its key moved here
   void send_message(Delivery&);
@@ -134,23 +145,20 @@ class Scheduler {
   TimerAdapter* adapter_ = nullptr;
   std::map<std::pair<keys::ServerId, bool>, AlarmPolls>
       polls_;  // by server, and whether it is of messages rather than alarms
+  // However many queues the app has, they can't delay ringside's own queues, or the keys whose queue isn't known yet.
+  Backlog app_queues_, own_queues_, unknown_queues_;
   Destinations destinations_;
-  keys::PerLane<SendWindow> windows_;
-  // Slots reserved for urgent messages, so that long jobs cannot hold up the clients that are waiting for
-  // them.
-  SendWindow urgent_window_{limits::urgent_at_once, 0};
+  QueuePermits permits_;
+  keys::PerLane<std::size_t> in_flight_{};
   std::deque<Delivery> deliveries_;          // grows to the peak number in flight
   std::vector<Delivery*> spare_deliveries_;  // the unused elements of deliveries_
-  std::size_t committing_count_ = 0;         // deliveries that have left their window to wait for the store
-  std::size_t stalled_count_ = 0;            // Destinations::count_stalled() at the last poll
-  bool is_run_scheduled_ = false, was_last_resumed_ = false;
+  bool is_run_scheduled_ = false;
   std::function<void()> on_idle_;  // null: not draining
   std::list<worker::OwnCall> abort_calls_;
   PausedPaths paused_;                        // the paused paths last applied to polls_
   ring::OwnershipHistory ownership_history_;  // like View::ownership, but by the store's clock
   WallTime ring_changed_at_{};
   DeliveryLog log_{context_};
-  obs::LogThrottle slow_log_throttle_;
   net::Timer next_poll_, next_due_;
 };
 

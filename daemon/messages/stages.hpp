@@ -9,6 +9,7 @@
 #pragma once
 
 #include "daemon/messages/delivery_call.hpp"
+#include "daemon/messages/job_slot_stage.hpp"
 #include "daemon/messages/node.hpp"
 #include "daemon/worker/stages/app.hpp"
 #include "daemon/worker/stages/turn.hpp"
@@ -196,8 +197,9 @@ class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
 // receipt, so the marker cannot blame a message that was only waiting or has already succeeded.
 class IsolatedRetryStage final : public worker::Stage {
  public:
-  IsolatedRetryStage(worker::HttpExchange& exchange, const keys::Turn& turn, const Node& node)
-      : Stage(exchange), turn_(turn), node_(node) {}
+  IsolatedRetryStage(worker::HttpExchange& exchange, const keys::Turn& turn, const Node& node,
+                     JobSlotStage& slot)
+      : Stage(exchange), turn_(turn), node_(node), slot_(slot) {}
 
   // Called before an attempt goes to this member's app.
   worker::Next on_app() override {
@@ -206,7 +208,6 @@ class IsolatedRetryStage final : public worker::Stage {
         !has_message(*turn_.snapshot(), turn_.request().delivery))
       return answer(message_is_gone());
     if (is_paused()) return postpone();
-    renew_deadline();
     std::string_view isolated_retry = request_.feature_field(isolated_retry_field);
     if (isolated_retry.empty() || std::exchange(has_attempt_marker_, true)) return worker::Next::go;
     if (take_until(isolated_retry, ' ') == lost_isolated_retry) return answer(app_has_ended());
@@ -223,7 +224,9 @@ class IsolatedRetryStage final : public worker::Stage {
 
   // Called just before the request is sent to the app.
   void on_send(worker::UpstreamHead&) override {
-    if (context_.config.app.max_concurrency > 0) renew_deadline();  // it may have waited for a slot
+    forwarding_.renew_deadline(Clock::now());
+    deadline_ = forwarding_.deadline();
+    exchange_.set_timer();
   }
 
   // If an isolated retry leaves this app without having run, it fails, so that the sender clears its attempt
@@ -234,7 +237,10 @@ class IsolatedRetryStage final : public worker::Stage {
                : worker::Next::go;
   }
 
-  worker::Next on_response(worker::Response&) override {
+  // The next job can start before this one is stored. Otherwise the app would be idle during each commit, and commit
+  // batches would be small. A response of unknown length may mean that the handler is still running.
+  worker::Next on_response(worker::Response& response) override {
+    if (response.end || response.head.framing.kind == http::BodyKind::length) slot_.release();
     return has_attempt_marker_ && Clock::now() > deadline_ ? answer(attempt_timeout_error())
                                                            : worker::Next::go;
   }
@@ -244,12 +250,6 @@ class IsolatedRetryStage final : public worker::Stage {
   }
 
  private:
-  void renew_deadline() {
-    forwarding_.renew_deadline(Clock::now());
-    deadline_ = forwarding_.deadline();
-    exchange_.set_timer();
-  }
-
   // The sender has already checked for a paused path, but the message may have waited a long time since then.
   // Alarms and reminders cannot be paused.
   [[nodiscard]] bool is_paused() const {
@@ -272,6 +272,7 @@ class IsolatedRetryStage final : public worker::Stage {
 
   const keys::Turn& turn_;
   const Node& node_;
+  JobSlotStage& slot_;
   bool has_attempt_marker_ = false;  // the attempt marker has been stored or requested
   Instant deadline_{};               // DeliveryStage lets an isolated retry run past this deadline
   std::unique_ptr<worker::OwnCall> marker_call_;

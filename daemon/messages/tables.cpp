@@ -191,6 +191,16 @@ const store::PartTables& tables() {
   return instance;
 }
 
+std::string_view only_queue_sql() {
+  static const std::string sql =
+      "(SELECT CASE WHEN count(*) < 32 AND min(queue) = max(queue) THEN min(queue) ELSE '' END FROM (SELECT "
+      "queue FROM "
+      "ringside_messages AS own WHERE own.key = ringside_state.key AND own.slice = ringside_state.slice "
+      "AND " +
+      is_pending_sql + " LIMIT 32) AS queues)";
+  return sql;
+}
+
 store::Answer<DeadMessages> find_dead(store::Sql& db, std::string_view key, const MessageChoice& choice) {
   const std::string where_key = " WHERE key = $1 AND slice = $2", encoded = store::key_text(key),
                     messages = "SELECT " + message_table.column_names + " FROM ringside_messages" + where_key;

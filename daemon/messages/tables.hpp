@@ -13,6 +13,9 @@ namespace ringside::messages {
 [[nodiscard]] const store::PartTables& tables();
 // The column of ringside_state that holds next_due() of each key's outbox, for keys::AlarmScan.
 inline constexpr std::string_view next_due_column = "next_message";
+// For AlarmScan::label: the queue that all of a key's messages are in. It is empty if they are in several, or if there
+// are too many of them to check cheaply.
+[[nodiscard]] std::string_view only_queue_sql();
 
 struct KeyedMessage {
   std::string key;  // the key whose outbox holds the message

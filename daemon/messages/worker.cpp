@@ -13,6 +13,7 @@ Worker::Worker(Node& shared, worker::WorkerSetup setup)
       node(shared),
       deliveries(shared.deliveries,
                  [&batch = setup.context.batch](std::function<void()> task) { batch.post(std::move(task)); }),
+      job_slots_(shared.job_slots, setup.context.batch),
       on_idle_(std::move(setup.on_idle)) {
   if (setup.index == 0) scheduler_.emplace(setup.context, node, deliveries);
 }
@@ -21,8 +22,9 @@ void Worker::choose_stages(worker::FeatureStages& stages) {
   if (!stages.has_turn() || !stages.request().is_delivery()) return;
   using enum worker::FeatureStages::Position;
   const keys::Turn& turn = stages.turn_stage().turn();
+  auto& slot = stages.add<JobSlotStage>(before_turn, turn, job_slots_);
   stages.add<DeliveryStage>(before_turn, turn, deliveries);  // also at the sender
-  stages.add<IsolatedRetryStage>(in_turn, turn, node);
+  stages.add<IsolatedRetryStage>(in_turn, turn, node, slot);
 }
 
 // The messages that a turn sends continue the turn's own span, rather than that of the call that sent them.
@@ -43,7 +45,10 @@ void Worker::start() {
 
 void Worker::on_view(const worker::ViewChange& change) {
   if (scheduler_ && change.has_new_ring) scheduler_->on_ring();
-  if (change.keys_may_move) deliveries.wake();
+  if (scheduler_) scheduler_->on_view();
+  if (!change.keys_may_move) return;
+  job_slots_.reroute_moved_keys();
+  deliveries.wake();
 }
 
 void Worker::drain() {

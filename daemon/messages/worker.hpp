@@ -28,6 +28,7 @@ class Worker final : public worker::FeatureWorker {
   void cut(worker::Cut) override;  // aborts the selected kind of requests in flight
   [[nodiscard]] bool is_idle() const override { return !scheduler_ || scheduler_->idle(); }
 
+  WorkerJobSlots job_slots_;
   std::function<void()> on_idle_;
   std::optional<Scheduler> scheduler_;
 };

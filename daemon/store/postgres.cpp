@@ -110,9 +110,10 @@ class Postgres final : public SqlStore {
     const auto slices = scan.after ? scan.slices : slices_with_alarms(scan, due);
     if (!slices) return slices.error();
     auto slices_by_shard = group_by_shard(*slices);
-    const std::string sql = "SELECT slice, key, " + due + " FROM ringside_state WHERE slice = ANY($1) AND " +
-                            due + " >= $2 AND " + due + " < $3 AND " + due + " > 0 AND (slice <> $4 OR (" +
-                            due + ", key) > ($5, $6)) ORDER BY slice, " + due + ", key LIMIT $7";
+    const std::string sql = "SELECT slice, key, " + due + ", " + std::string(scan.label) +
+                            " FROM ringside_state WHERE slice = ANY($1) AND " + due + " >= $2 AND " + due +
+                            " < $3 AND " + due + " > 0 AND (slice <> $4 OR (" + due +
+                            ", key) > ($5, $6)) ORDER BY slice, " + due + ", key LIMIT $7";
     const auto [first, after] = scan.after.value_or(keys::AlarmScan::Position{});
     if (scan.after) {
       slices_by_shard.erase(slices_by_shard.begin(), slices_by_shard.lower_bound(session_.shard_of(first)));

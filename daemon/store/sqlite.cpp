@@ -179,7 +179,7 @@ class SqliteStore final : public SqlStore, SqliteWriter {
                            {millis(scan.from), millis(scan.until), most}, mark_slice);
     const ring::Slices searched = scan.slices & with_alarms;
     const Statement& query =
-        cached_statement(R"(SELECT slice, key, alarm FROM ringside_state INDEXED BY ringside_state_due
+        cached_statement(R"(SELECT slice, key, alarm, '' FROM ringside_state INDEXED BY ringside_state_due
                                        WHERE slice = ?1 AND (alarm, key) > (?2, ?3) AND alarm < ?4 AND alarm > 0
                                        ORDER BY alarm, key LIMIT ?5)");
     const keys::Alarm start{{}, scan.from};
@@ -308,11 +308,11 @@ class SqliteStore final : public SqlStore, SqliteWriter {
     const keys::Alarm after = scan.after ? scan.after->alarm : keys::Alarm{{}, scan.from};
     const std::string due(scan.column);
     keys::AlarmPage page;
-    auto done =
-        select("SELECT slice, key, " + due + " FROM ringside_state WHERE (" + due + ", key) > (?1, ?2) AND " +
-                   due + " > 0 AND " + due + " < ?3 ORDER BY " + due + ", key LIMIT ?4",
-               {millis(after.due), key_text(after.key), millis(scan.until), most},
-               [&](const ResultRow& row) { add_alarm(page, row, most); });
+    auto done = select("SELECT slice, key, " + due + ", " + std::string(scan.label) +
+                           " FROM ringside_state WHERE (" + due + ", key) > (?1, ?2) AND " + due +
+                           " > 0 AND " + due + " < ?3 ORDER BY " + due + ", key LIMIT ?4",
+                       {millis(after.due), key_text(after.key), millis(scan.until), most},
+                       [&](const ResultRow& row) { add_alarm(page, row, most); });
     if (!done) return std::move(done).error();
     std::erase_if(page.alarms, [&scan](const keys::Alarm& each) {
       return !scan.slices[static_cast<std::size_t>(ring::slice_of(each.key))];

@@ -55,7 +55,7 @@ void add_response_id(keys::ResponseList& list, const ResultRow& row, int first, 
 }
 
 void add_alarm(keys::AlarmPage& page, const ResultRow& row, int most) {
-  page.alarms.push_back({key_of(row.text(1)), row.time(2)});
+  page.alarms.push_back({key_of(row.text(1)), row.time(2), key_of(row.text(3))});
   if (std::ssize(page.alarms) == most)
     page.last = {static_cast<ring::Slice>(row.number(0)), page.alarms.back()};
 }

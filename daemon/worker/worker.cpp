@@ -62,8 +62,7 @@ Shared::Shared(const config::Config& config, obs::Metrics& metrics,
                std::span<const Feature* const> enabled_features, std::uint64_t seed)
     : app_capacity(std::make_shared<AppCapacity>(config.app.max_concurrency, metrics.workers.size())),
       key_service(key_options(config, metrics.workers.size()), metrics.state, metrics.workers.size(), seed) {
-  if (config.app.max_concurrency > 0)
-    slots = std::make_shared<AppSlots>(config.app.max_concurrency, metrics.workers.size());
+  if (config.app.max_concurrency > 0) slots = std::make_shared<AppSlots>(config.app.max_concurrency);
   declarations.endpoints.add(core_endpoints());
   NodeSetup setup{config, metrics, key_service, features};
   for (const Feature* each : enabled_features) {
@@ -81,7 +80,7 @@ struct Worker::State {
       : thread("worker/" + std::to_string(index)),
         context(thread.context(), config, metrics, *metrics.workers[index], seed),
         access_guards(context.batch, shared.key_service, index),
-        app_queue(context, shared.slots, index),
+        app_queue(context, shared.slots),
         connections(context, shared.app_capacity, index),
         relay(context, [this] { finish_draining(); }),
         restart_queue(context),

@@ -8,7 +8,7 @@
 
 namespace ringside::messages {
 
-void AlarmPolls::tick(Now now, const ring::Slices& slices, Instant next_due) {
+void AlarmPolls::tick(Now now, const ring::Slices& slices) {
   const bool has_new_slices = (slices & ~std::exchange(slices_, slices)).any();
   if (slices.none()) return;
   // The current scan starts over if there are new slices, after a failure or a stall, and if the clock was
@@ -19,11 +19,19 @@ void AlarmPolls::tick(Now now, const ring::Slices& slices, Instant next_due) {
   if (!current_scan_ && covered_until_ < until)
     current_scan_ = {slices, std::exchange(covered_until_, until), until};
 
-  excess_sweep_pages_ = has_new_slices || !is_sweep_throttled_ ? 0 : std::max(0, excess_sweep_pages_ - 10);
-  if (sweep_ || excess_sweep_pages_ > 0) return;
-  if (!next_sweep_ || next_due > now.steady)
-    next_sweep_ = {now.steady, current_scan_ ? std::min(current_scan_->from, now.wall) : now.wall};
-  if (next_due > next_sweep_->steady) sweep_ = {slices, {}, std::exchange(next_sweep_, std::nullopt)->wall};
+  excess_sweep_pages_ = std::max(0, excess_sweep_pages_ - 10);
+  is_sweep_wanted_ = is_sweep_wanted_ || has_new_slices;
+  if (sweep_ || (excess_sweep_pages_ > 0 && !is_sweep_wanted_)) return;
+  sweep_ = {slices, {}, current_scan_ ? std::min(current_scan_->from, now.wall) : now.wall};
+  excess_sweep_pages_ = 0;
+  if (!std::exchange(is_sweep_wanted_, false) || has_new_slices) return;
+
+  // The room may not be enough for all alarms, and it goes to the slices that are read first. So those take turns.
+  first_slice_ = (first_slice_ + ring::slice_count * 5 / 8 + 1) % ring::slice_count;
+  const ring::Slices first = slices & ring::all_slices << first_slice_;
+  if (first.none() || first == slices) return;
+  rest_of_sweep_ = {slices ^ first, {}, sweep_->until};
+  sweep_->slices = first;
 }
 
 std::optional<keys::AlarmScan> AlarmPolls::next(std::size_t untried) {
@@ -45,7 +53,7 @@ void AlarmPolls::read(const keys::AlarmPage& page) {
   if (page.last)
     scan->after = page.last;
   else
-    scan.reset();
+    scan = &scan == &sweep_ ? std::exchange(rest_of_sweep_, std::nullopt) : std::nullopt;
 }
 
 void AlarmPolls::failed() {

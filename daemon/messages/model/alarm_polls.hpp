@@ -16,26 +16,20 @@ namespace ringside::messages {
 //
 // There are two scans. The *current scan* reads each alarm once, limits::alarm_ahead before it is due. A
 // *sweep* reads overdue alarms, which have either failed or were stored by another member too late for the
-// current scan. A sweep doesn't start until the known alarms in its range have been sent, because it would
-// otherwise read the same backlog over and over. Both scans pause while many alarms are waiting for their
-// first attempt, and the sweep pauses first. As a result, neither failing alarms nor a backlog can hide later
-// alarms.
+// current scan, or which this member had no room for. Neither scan waits for a backlog to be sent, so a backlog in one
+// queue can't hide the alarms of another. Sweeps therefore read a backlog over and over, which is why they are limited to an
+// average of ten pages per poll. Both scans pause while many timers have yet to fire, and the sweep pauses first.
 class AlarmPolls {
  public:
-  // Call once per limits::alarm_poll, with the server's slices in which this node may have keys. `next_due`:
-  // the time of the earliest timer of Lane::stored.
-  void tick(Now, const ring::Slices&, Instant next_due);
-  // Returns the page to read; nullopt: none now. `untried`: Outboxes::untried().
+  // Call once per limits::alarm_poll, with the server's slices in which this node may have keys.
+  void tick(Now, const ring::Slices&);
+  // Returns the page to read; nullopt: none now. `untried`: how many timers have yet to fire.
   [[nodiscard]] std::optional<keys::AlarmScan> next(std::size_t untried);
   // Call one of these two with the result of reading the page that next() returned.
   void read(const keys::AlarmPage&);
   void failed();
-  // Every sweep wastes effort reading the keys whose messages are paused. So while there may be such
-  // messages, sweeps are limited to an average of ten pages per poll. Call when the paused paths change.
-  void set_slow(bool is_slow) {
-    is_sweep_throttled_ = is_slow;
-    excess_sweep_pages_ = 0;
-  }
+  // Lets the next sweep start without a delay, because there is room for alarms that earlier sweeps had to pass over.
+  void sweep_soon() { is_sweep_wanted_ = true; }
 
  private:
   enum class ScanInFlight : std::uint8_t { nothing, sweep, current };
@@ -44,12 +38,11 @@ class AlarmPolls {
       current_scan_;  // the next page of each scan; nullopt: that scan is complete
   ScanInFlight scan_in_flight_ = ScanInFlight::nothing;
   ring::Slices slices_;
-  bool is_sweep_throttled_ = false;
+  std::optional<keys::AlarmScan> rest_of_sweep_;  // follows `sweep_`
+  std::size_t first_slice_ = 0;                   // where the last sweep after sweep_soon() began
+  bool is_sweep_wanted_ = false;
   int excess_sweep_pages_ = 0;  // pages read in excess of that average
   WallTime covered_until_{};    // the current scans have covered slices_ until this time
-  // The next sweep will cover alarms up to `wall`. Those that have already been read have timers that are due
-  // by `steady`.
-  std::optional<Now> next_sweep_;
 };
 
 }  // namespace ringside::messages

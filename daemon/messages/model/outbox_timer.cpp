@@ -10,24 +10,35 @@
 
 namespace ringside::messages {
 
-// Sets the timer to fire no later than `latest`. A timer that is already queued for an earlier time keeps its
-// position, so an overdue timer can't overtake those that are already waiting.
-void OutboxTimer::set_no_later_than(Instant latest) {
+// Sets the timer to fire no later than `latest`. If it is already set for another queue, only the row can tell which of
+// the two comes first.
+void OutboxTimer::set_no_later_than(Instant latest, std::string_view queue) {
   if (!backoff_.alarm) latest = std::max(latest, backoff_.until);
-  if (!is_checking_row_ && (!queued() || latest < at())) set(latest);
+  next_queue_ = queued() && next_queue_ != queue ? std::string_view() : queue;
+  if (!queued() || latest < at()) set(latest);
+}
+
+bool OutboxTimer::waits_in(std::string_view queue) const {
+  return std::ranges::find(waits_in_, queue) != waits_in_.end();
+}
+
+void OutboxTimer::stop_waiting_in(std::string_view queue) {
+  RINGSIDE_ASSERT(waits_in(queue));
+  waits_in_.erase(std::ranges::find(waits_in_, queue));
 }
 
 // If the cached row doesn't have the due time that the store reports, the row is stale. The exception is a
 // row with a pending write, which will detect any conflict itself. Sweeps list a failing alarm over and over,
 // and that must not cause a read each time.
-void OutboxTimer::listed(WallTime due, Now now) {
+void OutboxTimer::listed(WallTime due, std::string_view queue, Now now) {
   keys::Key& record = key();
   const bool is_repeat = std::exchange(listed_due_, due) == due;
   if (record.known &&
       (record.has_unstored() || due == record.row.alarm || due == next_due(outbox_of(record.row.parts))))
     return set_for_next_message(now);
   record.invalidate_cache();
-  if (record.known || !is_repeat) set_no_later_than(now.steady + std::max(due - now.wall, Millis::zero()));
+  if (record.known || !is_repeat)
+    set_no_later_than(now.steady + std::max(due - now.wall, Millis::zero()), queue);
 }
 
 void OutboxTimer::stored(Now now) {
@@ -35,19 +46,28 @@ void OutboxTimer::stored(Now now) {
   set_for_next_message(now);
 }
 
+// Once a queue has used up the outbox's limit, each of the others can still have one delivery in flight.
+bool OutboxTimer::has_capacity_for(std::string_view receiver, std::string_view queue) const {
+  std::size_t to_others = 0, of_queue = 0;
+  for (const MessagePtr& each : in_flight_) {
+    if (each->receiver == receiver) return false;
+    if (each->receiver == key().name) continue;
+    ++to_others;
+    of_queue += each->queue == queue;
+  }
+  return to_others < limits::outbox_in_flight + (of_queue == 0 ? limits::queue_reserve : 0) ||
+         receiver == key().name;
+}
+
 // A message isn't delivered until it is stored, because the change that sent it may still be dropped. The
 // same goes for a cancellation, so a cancelled message holds back the messages after it until the
 // cancellation is stored.
-OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now) const {
+OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now,
+                                                          std::optional<std::string_view> queue) const {
   const keys::Key& record = key();
   const OutboxPtr outbox = outbox_of(record.row.parts), stored_outbox = outbox_of(record.stored_parts());
   const PausedPathsPtr paused = context_.paused();
-  const auto to_others =
-      std::ssize(in_flight_) - std::ranges::count(in_flight_, record.name, &Message::receiver);
-  const auto has_capacity_for = [&](const std::string& receiver) {
-    return (std::cmp_less(to_others, limits::outbox_in_flight) || receiver == record.name) &&
-           std::ranges::find(in_flight_, receiver, &Message::receiver) == in_flight_.end();
-  };
+  const auto is_wanted = [&](std::string_view name) { return queue ? name == *queue : !waits_in(name); };
   const auto time_of = [now](WallTime due) {
     return now.steady + std::clamp<Millis>(due - now.wall, -limits::timeout_max, limits::timeout_max);
   };
@@ -63,17 +83,20 @@ OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now) const {
     return at != stored.end() && (*at)->id == message.id;
   };
   NextMessage first;
-  if (const WallTime alarm = record.row.alarm; alarm != WallTime{} && has_capacity_for(record.name))
+  if (const WallTime alarm = record.row.alarm;
+      alarm != WallTime{} && is_wanted(alarm_queue) && has_capacity_for(record.name, alarm_queue))
     first.at = std::max(time_of(alarm_due(record.row)),
                         backoff_.alarm == alarm_id(alarm) ? backoff_.until : Instant::min());
   for_each_ready(outbox, [&](const MessagePtr& message) {
+    if (paused->has(message->path())) return void(first.has_paused = true);
     const bool is_urgent = message->due <= now.wall && context_.events.is_urgent(*message);
     const Instant at = is_urgent ? Instant::min() : time_of(message->due);
-    if (paused->has(message->path()))
-      first.has_paused = true;
-    else if (at < first.at && has_capacity_for(message->receiver) && !is_blocked(*message) &&
-             is_stored(*message))
-      first = {at, message, first.has_paused};
+    const bool is_of_other_queue = first.at != never && message->queue != first.queue();
+    if ((at >= first.at && (first.has_other_queues || !is_of_other_queue)) || !is_wanted(message->queue) ||
+        !has_capacity_for(message->receiver, message->queue) || is_blocked(*message) || !is_stored(*message))
+      return;
+    first.has_other_queues = first.has_other_queues || is_of_other_queue;
+    if (at < first.at) std::tie(first.at, first.message) = std::tie(at, message);
   });
   return first;
 }
@@ -84,28 +107,33 @@ OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now) const {
 void OutboxTimer::set_for_next_message(Now now) {
   if (backoff_.alarm && backoff_.alarm != alarm_id(key().row.alarm)) backoff_ = {};
   const NextMessage first = choose_next_message(now);
-  const Instant due = first.at == Instant::min() ? urgent_time : std::max(first.at, now.steady);
-  if (queued() && due > std::max(at(), now.steady)) cancel();
+  const Instant due = std::max(first.at, now.steady);
+  if (queued() && (due > std::max(at(), now.steady) || next_queue_ != first.queue())) cancel();
+  has_other_queues_ = first.has_other_queues;
   if (due != never &&
       (due <= now.steady + limits::alarm_ahead || is_busy() || has_failed() || first.has_paused))
-    set_no_later_than(due);
+    set_no_later_than(due, first.queue());
 }
 
-std::optional<keys::FiredTimer> OutboxTimer::fire(Now) {
+std::optional<keys::FiredTimer> OutboxTimer::fire(Now now) {
   // The delivery would only wait for the handover, while occupying a slot that other keys could use.
   if (key().handover == keys::Handover::awaited) {
     awaits_release_ = true;
     update_counts(true);
     return std::nullopt;
   }
-  is_checking_row_ = true;
-  return keys::FiredTimer{key().name};
+  std::string queue = std::move(next_queue_);
+  const bool is_new = !waits_in(queue);
+  if (is_new) waits_in_.push_back(queue);
+  if (std::exchange(has_other_queues_, false) && !queue.empty())
+    key().known ? set_for_next_message(now) : set_no_later_than(now.steady, {});
+  return is_new ? std::optional(keys::FiredTimer{key().name, std::move(queue)}) : std::nullopt;
 }
 
 void OutboxTimer::resume(Now now) {
   awaits_release_ = false;
   listed_due_ = {};  // or this could be mistaken for a repeated listing, which is ignored
-  listed(now.wall, now);
+  listed(now.wall, {}, now);
 }
 
 void OutboxTimer::update_counts(bool is_kept) {
@@ -119,10 +147,10 @@ void OutboxTimer::update_counts(bool is_kept) {
   counted_in_ = count;
 }
 
-MessagePtr OutboxTimer::claim(Now now) {
-  RINGSIDE_ASSERT(is_checking_row_ && key().known);
-  is_checking_row_ = false;
-  const NextMessage first = choose_next_message(now);
+MessagePtr OutboxTimer::claim(std::string_view queue, Now now) {
+  RINGSIDE_ASSERT(key().known);
+  stop_waiting_in(queue);
+  const NextMessage first = choose_next_message(now, queue);
   MessagePtr message = first.at > now.steady ? nullptr : first.message;
   if (first.at <= now.steady && !message) {
     Message alarm = alarm_of(key().name, key().row.alarm, key().row.alarm_trace);
@@ -137,11 +165,11 @@ MessagePtr OutboxTimer::claim(Now now) {
 
 void OutboxTimer::ended(const Due& due, DueEnd end, Now now) {
   const MessagePtr& message = due.message;
-  RINGSIDE_ASSERT(message ? std::ranges::count(in_flight_, message) == 1 : is_checking_row_);
+  RINGSIDE_ASSERT(!message || std::ranges::count(in_flight_, message) == 1);
   if (message)
     std::erase(in_flight_, message);
   else
-    is_checking_row_ = false;
+    stop_waiting_in(due.queue);
   if (end == DueEnd::elsewhere) return;
   if (end == DueEnd::failed) {
     const keys::RepeatId alarm = message && message->is_alarm() ? message->id : keys::RepeatId();
@@ -153,7 +181,7 @@ void OutboxTimer::ended(const Due& due, DueEnd end, Now now) {
     backoff_ = {message->id, 0, now.steady + limits::alarm_poll};  // the handler has echoed Ringside-Alarm
   }
   if (message && key().known) return set_for_next_message(now);
-  set_no_later_than(now.steady);
+  set_no_later_than(now.steady, {});
 }
 
 }  // namespace ringside::messages

@@ -19,9 +19,13 @@ namespace ringside::messages {
 // A timer that has fired and needs a request to be sent.
 struct Due {
   std::string key;
-  MessagePtr message{};                // with Lane::stored: null until OutboxTimer::claim() has chosen one
-  std::any what{};                     // with other lanes: FiredTimer::what
-  std::vector<std::string> permits{};  // the permits taken from Destinations
+  // With Lane::stored: the queue in which the key has a due message. Empty: the row must be read to find out.
+  std::string queue{};
+  MessagePtr message{};  // with Lane::stored: null until OutboxTimer::claim() has chosen one
+  std::any what{};       // with other lanes: FiredTimer::what
+  std::vector<std::string> destinations{};  // the names whose slots it holds in Destinations
+  // Whether it holds a permit of its limited queue, and whether a request has been sent under that permit.
+  bool has_permit = false, has_used_permit = false;
   Millis pause{};  // with DueEnd::failed: the delay before the next attempt; 0: the usual backoff
 };
 
@@ -29,11 +33,8 @@ struct Due {
 enum class DueEnd : std::uint8_t {
   goes_on,    // the delivery's result, if any, is recorded in the row. Continue with the key's next message
   failed,     // a failure that the row doesn't record, because the store or an alarm failed. Back off
-  elsewhere,  // another member serves the key
+  elsewhere,  // another member serves the key, or this one has no room for it. A later poll will find it again
 };
-
-// The time of a timer whose message is urgent. It sorts before all others.
-inline constexpr Instant urgent_time{};
 
 // What the timers of all keys share.
 struct TimerContext {
@@ -46,30 +47,33 @@ struct TimerContext {
 // Chooses the next message to deliver for a key that this node serves. The timer exists from shortly before a
 // message is due until no more messages are due.
 //
-// The cached row may be stale or evicted, so firing doesn't pick a message yet. It starts a *check*, in which
-// the scheduler reads the row as a request would, and then calls claim(). Each check yields one message,
-// after which the timer queues behind the timers of other keys.
+// The cached row may be stale or evicted, so firing doesn't pick a message yet. The key joins the queue of its next
+// message, and waits there for its turn. The scheduler then reads the row as a request would, and calls claim(). That
+// yields one message, after which the key joins the queue again behind the other keys. A key can wait in several queues
+// at once, so a backlog in one doesn't hide its messages in another.
 class OutboxTimer final : public keys::Timer, public keys::Attachment {
  public:
   OutboxTimer(keys::TimerQueue& queue, keys::Key& key, TimerContext& context)
       : keys::Timer(queue, keys::Lane::stored, key), context_(context) {}
 
-  void listed(WallTime due, Now);  // a poll has found that a message or alarm of the key is due then
-  void stored(Now);                // this node has written the key's row
-  // Ends the check, and returns the message that is now in flight, or null if none is due. The row must be in
-  // memory.
-  [[nodiscard]] MessagePtr claim(Now);
-  void ended(const Due&, DueEnd, Now);  // ends a delivery, or ends a check without calling claim()
+  // A poll has found that a message or alarm of the key is due then, in this queue (empty: unknown).
+  void listed(WallTime due, std::string_view queue, Now);
+  void stored(Now);  // this node has written the key's row
+  // Ends the key's wait in this queue, and returns the message that is now in flight, or null if none is due there. The
+  // row must be in memory.
+  [[nodiscard]] MessagePtr claim(std::string_view queue, Now);
+  void ended(const Due&, DueEnd, Now);  // ends a delivery, or ends a wait without calling claim()
 
-  // Whether a check or a delivery (the request that carries a message) is in progress.
-  [[nodiscard]] bool is_busy() const { return is_checking_row_ || !in_flight_.empty(); }
+  // Whether the key is waiting in a queue, or a delivery (the request that carries a message) is in progress.
+  [[nodiscard]] bool is_busy() const { return !waits_in_.empty() || !in_flight_.empty(); }
   [[nodiscard]] std::span<const MessagePtr> in_flight() const { return in_flight_; }
   [[nodiscard]] bool has_failed() const { return backoff_.failures > 0; }
 
   // The timer came due while the key's former owner was still using the key. It stays idle until resume().
   [[nodiscard]] bool awaits_release() const { return awaits_release_; }
   void resume(Now);
-  // Called when the timer is due. Starts a check, or returns nullopt if the key awaits its release.
+  // Called when the timer is due. FiredTimer::what is the queue to join, as a std::string. Returns nullopt if the key is
+  // in that queue already, or awaits its release.
   std::optional<keys::FiredTimer> fire(Now) override;
 
   // Updates the timer's share of the counts in TimerContext. Pass false before destroying it.
@@ -79,8 +83,11 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
  private:
   struct NextMessage {
     Instant at = never;
-    MessagePtr message{};     // null: the alarm
-    bool has_paused = false;  // a message was skipped because its path is paused
+    MessagePtr message{};           // null: the alarm
+    bool has_paused = false;        // a message was skipped because its path is paused
+    bool has_other_queues = false;  // a message of another queue could also be sent, now or later
+
+    [[nodiscard]] std::string_view queue() const { return message ? message->queue : alarm_queue; }
   };
   struct Backoff {
     keys::RepeatId alarm{};  // the alarm that is backing off; zero: all of the key's messages are
@@ -88,13 +95,20 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
     Instant until{};
   };
 
-  [[nodiscard]] NextMessage choose_next_message(Now) const;
+  // Looks in this queue, or else in all those in which the key isn't waiting yet.
+  [[nodiscard]] NextMessage choose_next_message(Now, std::optional<std::string_view> queue = {}) const;
+  [[nodiscard]] bool has_capacity_for(std::string_view receiver, std::string_view queue) const;
+  [[nodiscard]] bool waits_in(std::string_view queue) const;
+  void stop_waiting_in(std::string_view queue);
   void set_for_next_message(Now);  // sets the timer for the next message
-  void set_no_later_than(Instant);
+  void set_no_later_than(Instant, std::string_view queue);
 
   TimerContext& context_;
   std::atomic<std::size_t>* counted_in_ = nullptr;  // the TimerContext counter that includes this timer
-  bool is_checking_row_ = false, awaits_release_ = false;
+  bool awaits_release_ = false;
+  bool has_other_queues_ = false;  // NextMessage::has_other_queues when the timer was set
+  std::string next_queue_;         // the queue to join when the timer fires; see Due::queue
+  std::vector<std::string> waits_in_;
   std::vector<MessagePtr> in_flight_;
   WallTime listed_due_{};  // the due time that a poll of the store has reported
   Backoff backoff_;

@@ -135,13 +135,14 @@ void Outboxes::on_take_over(keys::Table& table, keys::Key& key, Now now) {
 }
 
 void Outboxes::listed(keys::Table& table, const keys::Alarm& alarm, Now now) {
-  with_timer(table, table.record(alarm.key), [&](OutboxTimer& timer) { timer.listed(alarm.due, now); });
+  with_timer(table, table.record(alarm.key),
+             [&](OutboxTimer& timer) { timer.listed(alarm.due, alarm.label, now); });
 }
 
-MessagePtr Outboxes::claim(keys::Table& table, std::string_view name, Now now) {
+MessagePtr Outboxes::claim(keys::Table& table, std::string_view name, std::string_view queue, Now now) {
   MessagePtr message;
   table.use(name, [&](keys::Key& key) {
-    with_timer(table, key, [&](OutboxTimer& timer) { message = timer.claim(now); });
+    with_timer(table, key, [&](OutboxTimer& timer) { message = timer.claim(queue, now); });
     if (message && message->receiver == name) key.activity->queue.has_own_delivery = true;
   });
   return message;

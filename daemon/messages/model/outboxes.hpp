@@ -31,8 +31,9 @@ class Outboxes final : public keys::PartType {
   [[nodiscard]] std::size_t untried() const { return timer_context_.untried; }
 
   // These three call OutboxTimer::listed(), claim() and ended(). The table must be the key's, and be locked.
+  // Alarm::label is the queue.
   void listed(keys::Table&, const keys::Alarm&, Now);
-  [[nodiscard]] MessagePtr claim(keys::Table&, std::string_view key, Now);
+  [[nodiscard]] MessagePtr claim(keys::Table&, std::string_view key, std::string_view queue, Now);
   void ended(keys::Table&, const Due&, DueEnd, Now);
 
   // Applies a commit's MessageChanges. Returns false if one of them no longer applies.

@@ -69,7 +69,8 @@ class Downstream {
  public:
   virtual void send_continue() {}  // the request was accepted, so the rest of its body may be sent
   virtual void send_interim(const http::ResponseHead&) {}  // an app's response with status 102 to 199
-  virtual void app_is_done() {}  // this node's app has responded; the response may still wait for the store
+  // Called by a stage that limits requests, once this one no longer waits for its share of the app.
+  virtual void admitted() {}
   virtual void send_reply(const http::ResponseHead&, bool /*end*/) {}
   virtual void send_reply_body(std::string_view) {}
   virtual void send_reply_body_of(net::Pipe& pipe) { send_reply_body(content_of(pipe)); }

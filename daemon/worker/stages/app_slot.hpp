@@ -48,6 +48,8 @@ class AppSlotStage final : public Stage, AppQueue::Request {
     internal_request_wait_ =
         source.internal_request != nullptr ? source.internal_request->slot_wait : Millis();
     completes_move_ = source.internal_request != nullptr && source.internal_request->completes_move;
+    using enum forward::Workload;
+    workload_ = request_.event ? event : request_.is_delivery() ? job : request;
   }
 
   // Called before the request is sent to this node's app. Only long polls that a route declares are exempt
@@ -73,6 +75,11 @@ class AppSlotStage final : public Stage, AppQueue::Request {
     switch (context_.app_queue->enter(*this, hash)) {
       case AppQueue::Verdict::go: return Next::go;
       case AppQueue::Verdict::wait: return wait_for_slot();
+      case AppQueue::Verdict::wait_longer:
+        // The other half of the time is left for the handler.
+        wait_for_slot((forwarding_.deadline() - Clock::now()) / 2);
+        if (workload_ != forward::Workload::request) act(forward::CountAsQueued{});
+        break;
       case AppQueue::Verdict::key_full:
         exchange_.limit_reached(api::Code::key_queue_full, context_.metrics.full_key,
                                 std::to_string(config.forward.queue_per_key) +
@@ -200,12 +207,12 @@ class AppSlotStage final : public Stage, AppQueue::Request {
 
   // Event streams may wait longer than other requests, because they all reconnect at once after a deploy, and
   // an EventSource never reconnects after a 503.
-  Next wait_for_slot() {
+  Next wait_for_slot(Duration at_least = {}) {
     const auto& config = context_.config.forward;
     app_progress_at_wait_ = context_.app_queue->progress();
-    forwarding_.slots_taken(Clock::now() + (wants_event_stream()
-                                                ? config.timeout
-                                                : std::max(config.queue_wait, internal_request_wait_)));
+    const Millis usual =
+        wants_event_stream() ? config.timeout : std::max(config.queue_wait, internal_request_wait_);
+    forwarding_.slots_taken(Clock::now() + std::max<Duration>(usual, at_least));
     exchange_.set_timer();
     timing_.enter(obs::Step::queue);
     return Next::stop;

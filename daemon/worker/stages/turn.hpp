@@ -201,8 +201,6 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   Next on_response(Response& response) override {
     http::ResponseHead& head = response.head;
     if (auto problem = value_.validate_status(head.status)) return answer(std::move(*problem));
-    if (turn_.request().delivery && (response.end || head.framing.kind == http::BodyKind::length))
-      exchange_.downstream().app_is_done();
     // If the client has left during its upload, nothing is committed.
     if (turn_.is(State::idle) || (!exchange_.has_client() && !exchange_.body_finished()))
       return drop_if_client_left(response);

@@ -4,20 +4,31 @@
 #include "daemon/worker/upstream/app_queue.hpp"
 
 #include <algorithm>
-#include <boost/asio/post.hpp>
 #include <cassert>
 
 namespace ringside::worker {
 
-AppQueue::AppQueue(Context& context, std::shared_ptr<AppSlots> slots, std::size_t worker)
-    : context_(context), slots_(std::move(slots)), worker_(worker) {
-  if (slots_)
-    slots_->register_worker(worker_,
-                            [this] { boost::asio::post(context_.io, [this] { keep_returned_slot(); }); });
+AppSlots::Acquired AppSlots::acquire(Claim& claim, Wakeups& wakeups, bool may_wait) {
+  const std::lock_guard lock(mutex_);
+  if (policy_.try_acquire(claim.workload_)) return Acquired::at_once;
+  record_wait(Clock::now());
+  if (!may_wait) return Acquired::refused;
+  const bool is_busy_with_other_work = policy_.is_busy_with_other_work();
+  claim.wakeups_ = &wakeups;
+  claim.ticket_ = policy_.push(claim.workload_, &claim);
+  return is_busy_with_other_work ? Acquired::waits_for_other_work : Acquired::waits;
 }
 
-AppQueue::~AppQueue() {
-  if (slots_) slots_->stop_waiting(worker_);  // other workers must not hand slots to this one
+// The next request starts later, from the event loop, because this one is still ending and still occupies its
+// connection to the app.
+void AppSlots::release(Claim& claim) {
+  const std::lock_guard lock(mutex_);
+  if (claim.ticket_) return policy_.remove(*std::exchange(claim.ticket_, std::nullopt));
+  policy_.release(claim.workload_);
+  while (const auto next = policy_.pop()) {
+    (*next)->ticket_.reset();
+    (*next)->wakeups_->wake(**next);
+  }
 }
 
 AppQueue::Verdict AppQueue::enter(Request& request, std::optional<std::uint32_t> key_hash) {
@@ -28,27 +39,30 @@ AppQueue::Verdict AppQueue::enter(Request& request, std::optional<std::uint32_t>
     request.key_counter_ = static_cast<std::uint16_t>(counter_index + 1);
   }
   if (!slots_ || request.has_slot_) return Verdict::go;
-  if (queue_.empty() && (spare_slots_ > 0 || slots_->take_free_slot())) {
-    if (spare_slots_ > 0) --spare_slots_;
+  // Only requests count towards app.queue. Whoever sends the other kinds limits them, and would just send them again.
+  const bool is_request = request.workload_ == forward::Workload::request;
+  const auto acquired =
+      slots_->acquire(request, wakeups_,
+                      !is_request || request.completes_move_ || queued_requests_ < context_.config.app.queue);
+  if (acquired == AppSlots::Acquired::refused) return Verdict::queue_full;
+  if (acquired == AppSlots::Acquired::at_once) {
     give_slot(request);
     return Verdict::go;
   }
-  slots_->record_wait(Clock::now());
-  if (request.completes_move_) {  // exempt from app.queue, because the scheduler limits these requests
-    ++moves_queued_;
-    context_.batch.flush(*this);
-  } else if (std::ssize(queue_) >= context_.config.app.queue) {
-    return Verdict::queue_full;
-  }
-  queue_.push_back(request);
+  request.queued_in_ = this;
+  ++queued_;
+  queued_requests_ += is_request;
   update_queue_metric();
-  if (slots_->start_waiting(worker_)) keep_returned_slot();
-  return Verdict::wait;
+  if (request.completes_move_) {
+    queued_moves_.push_back(request);
+    context_.batch.flush(*this);
+  }
+  return is_request && acquired == AppSlots::Acquired::waits ? Verdict::wait : Verdict::wait_longer;
 }
 
 bool AppQueue::enter_share(Request& request, bool is_event_stream) {
   if (!slots_ || request.share_ == Share::entered) return true;
-  assert(request.share_ == Share::none && !request.is_linked());
+  assert(request.share_ == Share::none && request.queued_in_ == nullptr);
   request.is_event_stream_ = is_event_stream;
   request.share_ = slots_->enter_share(is_event_stream) ? Share::entered : Share::awaited;
   if (request.share_ == Share::entered) return true;
@@ -99,18 +113,15 @@ void AppQueue::admit_to_share() {
 void AppQueue::leave(Request& request) {
   leave_key(request);
   leave_share(request);
-  if (request.is_linked()) {
-    dequeue(request);
-    if (queue_.empty()) slots_->stop_waiting(worker_);
-  }
+  if (request.queued_in_ != nullptr) withdraw(request);
   if (!std::exchange(request.has_slot_, false)) return;
   context_.metrics.at_app.add(-1);
   context_.key_move_requests_at_app -= request.completes_move_;
   if (reserve_holder_ == &request) {
     reserve_holder_ = nullptr;
     context_.batch.flush(*this);
-  } else if (slots_->release_slot(worker_)) {
-    keep_returned_slot();
+  } else {
+    slots_->release(request);
   }
 }
 
@@ -120,49 +131,39 @@ void AppQueue::give_slot(Request& request) {
   context_.key_move_requests_at_app += request.completes_move_;
 }
 
-void AppQueue::give_reserve_slot() {
-  Request& request = *std::ranges::find_if(queue_, &Request::completes_move_);
+void AppQueue::on_granted(Request& request) {
   dequeue(request);
-  reserve_holder_ = &request;
   give_slot(request);
   request.on_slot();
 }
 
+// Another worker may have granted the request a slot just now, which is then passed on.
+void AppQueue::withdraw(Request& request) {
+  slots_->release(request);
+  wakeups_.cancel(request);
+  dequeue(request);
+}
+
 void AppQueue::update_queue_metric() {
-  context_.metrics.app_queue.set(std::ssize(queue_) + std::ssize(share_queues_[0]) +
-                                 std::ssize(share_queues_[1]));
+  context_.metrics.app_queue.set(queued_ + std::ssize(share_queues_[0]) + std::ssize(share_queues_[1]));
 }
 
 void AppQueue::dequeue(Request& request) {
-  queue_.erase(queue_.iterator_to(request));
-  moves_queued_ -= request.completes_move_;
+  request.queued_in_ = nullptr;
+  --queued_;
+  queued_requests_ -= request.workload_ == forward::Workload::request;
+  if (request.completes_move_) queued_moves_.erase(queued_moves_.iterator_to(request));
   update_queue_metric();
 }
 
-// Keeps a returned slot until flush() gives it to a queued request. The slot is not reused at once, because
-// the request that returned it is still ending and still occupies its connection to the app.
-void AppQueue::keep_returned_slot() {
-  ++spare_slots_;
-  context_.batch.flush(*this);
-}
-
 void AppQueue::flush() {
-  for (;;) {
-    while (spare_slots_ > 0 && !queue_.empty()) {
-      Request& request = queue_.front();
-      dequeue(request);
-      --spare_slots_;
-      give_slot(request);
-      request.on_slot();
-    }
-    while (moves_queued_ > 0 && reserve_holder_ == nullptr) give_reserve_slot();
-    if (queue_.empty()) break;
-    if (!slots_->start_waiting(worker_)) return;
-    ++spare_slots_;
+  while (!queued_moves_.empty() && reserve_holder_ == nullptr) {
+    Request& request = queued_moves_.front();
+    withdraw(request);
+    reserve_holder_ = &request;
+    give_slot(request);
+    request.on_slot();
   }
-  slots_->stop_waiting(worker_);
-  for (; spare_slots_ > 0; --spare_slots_)
-    (void)slots_->release_slot(worker_);  // never true after stop_waiting()
 }
 
 }  // namespace ringside::worker

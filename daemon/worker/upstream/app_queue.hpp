@@ -11,8 +11,7 @@
 // The request that completes a key's move to another member may take one *reserve* slot beyond the limit,
 // because the handlers in all other slots may be waiting for that key. Only one worker sends these requests.
 //
-// The queue is an intrusive list and the per-key counters are a fixed array, indexed by key hash, so that a
-// request needs no lock or allocation here. Two keys may therefore share a counter. With the default limits,
+// The per-key counters are a fixed array, indexed by key hash, so that they need no lock or allocation. Two keys may therefore share a counter. With the default limits,
 // that matters only if both keys get many requests.
 #pragma once
 
@@ -21,65 +20,47 @@
 #include <boost/intrusive/list.hpp>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
+#include <mutex>
 #include <vector>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/forward/slot_policy.hpp"
 #include "daemon/worker/exchange/context.hpp"
+#include "daemon/worker/upstream/wakeups.hpp"
 
 namespace ringside::worker {
 
 // Enforces app.max_concurrency, the number of requests that the app may handle at once. The limit applies to
-// the app as a whole, so all workers share this lock-free counter (decisions/0009).
-//
-// A worker that has waiting requests registers here. Released slots go to the registered workers in
-// round-robin order, so that none starves. If no worker is registered, the slot becomes free.
+// the app as a whole, so all workers share this object (decisions/0009). Thread-safe.
 class AppSlots {
  public:
-  AppSlots(int slots, std::size_t workers)
+  // One request's claim to a slot. Its on_wake() is called if it gets the slot after waiting.
+  class Claim : public Wakeups::Waiter {
+   protected:
+    forward::Workload workload_ = forward::Workload::request;  // set it before acquire()
+
+   private:
+    friend class AppSlots;
+    Wakeups* wakeups_ = nullptr;
+    std::optional<forward::SlotPolicy<Claim*>::Ticket> ticket_;  // set while it waits; guarded by the mutex
+  };
+  enum class Acquired : std::uint8_t {
+    at_once,
+    waits,
+    waits_for_other_work,  // see SlotPolicy::is_busy_with_other_work()
+    refused,               // no slot is free, and the claim may not wait
+  };
+
+  explicit AppSlots(int slots)
       : total_slots_(slots),
-        free_slots_(slots),
         share_size_(slots - std::max(1, slots / limits::slots_per_reserved)),
-        workers_(workers) {}
+        policy_(static_cast<std::size_t>(slots)) {}
 
-  // Registers `hand_over`, which gives a slot to `worker` and may be called on any worker's thread. Call
-  // this before the threads start.
-  void register_worker(std::size_t worker, std::function<void()> hand_over) {
-    workers_[worker].hand_over = std::move(hand_over);
-  }
-
-  // Takes a slot if one is free.
-  [[nodiscard]] bool take_free_slot() noexcept {
-    int left = free_slots_.load();
-    while (left > 0)
-      if (free_slots_.compare_exchange_weak(left, left - 1)) return true;
-    return false;
-  }
-
-  // Registers a worker that has waiting requests, so that it gets one of the next slots to be released.
-  // Returns true if a slot was free and has been taken for the worker.
-  [[nodiscard]] bool start_waiting(std::size_t worker) noexcept {
-    workers_[worker].is_waiting.store(true);
-    return take_free_slot();  // a slot may have become free before the registration
-  }
-  void stop_waiting(std::size_t worker) noexcept { workers_[worker].is_waiting.store(false); }
-
-  // Releases a slot. Returns true if `worker` itself is the next waiting worker, and so keeps the slot.
-  [[nodiscard]] bool release_slot(std::size_t worker) {
-    do {
-      for (std::size_t i = 1; i <= workers_.size(); ++i) {
-        const std::size_t next = (worker + i) % workers_.size();
-        if (!workers_[next].is_waiting.exchange(false)) continue;
-        if (next == worker) return true;
-        workers_[next].hand_over();
-        return false;
-      }
-      free_slots_.fetch_add(1);
-    } while (any_worker_waits() &&
-             take_free_slot());  // a worker that has just registered may have missed the free slot
-    return false;
-  }
+  // Takes a slot, or queues the claim if `may_wait`. Unless it is refused, call release() later.
+  [[nodiscard]] Acquired acquire(Claim&, Wakeups&, bool may_wait);
+  // Gives up the claim's slot, or its place in the queue.
+  void release(Claim&);
 
   // Admits a request to the share, whether it already holds a slot or is waiting for one. Returns false if
   // the share is full. If the app has only one slot, none can be set aside, so uploads aren't limited.
@@ -107,36 +88,27 @@ class AppSlots {
 
   void count_response() noexcept { responses_.fetch_add(1, std::memory_order_relaxed); }
   // The number of the app's responses so far, or nullopt if no request has a slot.
-  [[nodiscard]] std::optional<std::uint64_t> progress() const noexcept {
-    return free_slots_.load() < total_slots_ ? std::optional(responses_.load(std::memory_order_relaxed))
-                                             : std::nullopt;
+  [[nodiscard]] std::optional<std::uint64_t> progress() const {
+    const std::lock_guard lock(mutex_);
+    return policy_.running() > 0 ? std::optional(responses_.load(std::memory_order_relaxed)) : std::nullopt;
   }
 
   void record_wait(Instant now) noexcept { last_wait_at_.store(now); }  // a request had to wait for a slot
   // Whether a request is waiting for a slot, or has had to since `since`.
-  [[nodiscard]] bool has_contention(Instant since) const noexcept {
-    return any_worker_waits() || last_wait_at_.load() >= since;
+  [[nodiscard]] bool has_contention(Instant since) const {
+    const std::lock_guard lock(mutex_);
+    return policy_.waiting() > 0 || last_wait_at_.load() >= since;
   }
 
  private:
-  struct Worker {
-    std::atomic<bool> is_waiting = false;
-    std::function<void()> hand_over;
-  };
-
-  [[nodiscard]] bool any_worker_waits() const noexcept {
-    for (const Worker& worker : workers_)
-      if (worker.is_waiting.load()) return true;
-    return false;
-  }
-
   const int total_slots_;
   std::atomic<std::uint64_t> responses_ = 0;
-  std::atomic<int> free_slots_, in_share_ = 0, unread_responses_ = 0;
+  std::atomic<int> in_share_ = 0, unread_responses_ = 0;
   std::atomic<int> event_streams_in_share_ = 0;  // how many of in_share_ are event stream requests
   const int share_size_;
   std::atomic<Instant> last_wait_at_{};
-  std::vector<Worker> workers_;
+  mutable std::mutex mutex_;
+  forward::SlotPolicy<Claim*> policy_;
 };
 
 class AppQueue final : public net::Flushable {
@@ -145,7 +117,7 @@ class AppQueue final : public net::Flushable {
 
  public:
   // The base class of a request that passes through this queue.
-  class Request : public boost::intrusive::list_base_hook<> {
+  class Request : public boost::intrusive::list_base_hook<>, public AppSlots::Claim {
    public:
     virtual void on_slot() = 0;   // called when a request that enter() has queued gets its slot
     virtual void on_share() = 0;  // called when a request that enter_share() has queued may call enter()
@@ -153,12 +125,13 @@ class AppQueue final : public net::Flushable {
     [[nodiscard]] bool has_slot() const { return has_slot_; }
 
    protected:
-    virtual ~Request() = default;
-
     bool completes_move_ = false;  // a moved key's release waits for this; set it before enter()
 
    private:
     friend class AppQueue;
+    void on_wake() final { queued_in_->on_granted(*this); }
+
+    AppQueue* queued_in_ = nullptr;  // set while the request waits for a slot
     std::uint16_t key_counter_ =
         0;  // 1 + the index of the request's counter in AppQueue::requests_per_key_; 0: not counted
     bool has_slot_ = false, is_event_stream_ = false;
@@ -166,15 +139,15 @@ class AppQueue final : public net::Flushable {
   };
 
   enum class Verdict : std::uint8_t {
-    go,          // the request may go to the app now
-    wait,        // queued until on_slot() or leave()
+    go,           // the request may go to the app now
+    wait,         // queued until on_slot() or leave()
+    wait_longer,  // the same, and refusing the request soon wouldn't help, because the app is busy with other work
     key_full,    // refused: forward.queue_per_key is reached
     queue_full,  // refused: app.queue is reached
   };
 
   // `slots` is nullptr if app.max_concurrency is not set; then no request is queued.
-  AppQueue(Context&, std::shared_ptr<AppSlots> slots, std::size_t worker);
-  ~AppQueue() override;
+  AppQueue(Context& context, std::shared_ptr<AppSlots> slots) : context_(context), slots_(std::move(slots)) {}
 
   // Counts the request towards its key, and takes a slot for it or queues it.
   [[nodiscard]] Verdict enter(Request&, std::optional<std::uint32_t> key_hash);
@@ -210,29 +183,28 @@ class AppQueue final : public net::Flushable {
     return request.has_slot_ && slots_->has_contention(since);
   }
 
-  void flush() override;  // gives the spare slots to the requests that have waited longest
+  void flush() override;  // gives the reserve slot to a request that is waiting for it
 
  private:
   static constexpr std::size_t key_counters = 8192;  // number of per-key counters; a power of two
 
   void give_slot(Request&);
-  void give_reserve_slot();
+  void on_granted(Request&);  // a queued request has got its slot
+  void withdraw(Request&);    // takes a request out of the queue for a slot
   void dequeue(Request&);
-  void keep_returned_slot();
   void admit_to_share();
   void update_queue_metric();
 
   Context& context_;
   std::shared_ptr<AppSlots> slots_;
-  std::size_t worker_;
-  int spare_slots_ = 0;  // slots that this worker holds and has not used yet
+  Wakeups wakeups_{context_.batch};
   // The request that holds the reserve slot, if any.
   const Request* reserve_holder_ = nullptr;
-  // How many requests in queue_ complete a key's move.
-  int moves_queued_ = 0;
-  boost::intrusive::list<Request> queue_;
-  // Requests that are waiting to enter the share, indexed by Request::is_event_stream_. They are kept out of
-  // queue_, where they would block the requests behind them.
+  // How many requests are waiting for a slot, and how many of those count towards app.queue.
+  int queued_ = 0, queued_requests_ = 0;
+  boost::intrusive::list<Request> queued_moves_;  // the waiting requests that complete a key's move
+  // Requests that are waiting to enter the share, indexed by Request::is_event_stream_. They don't ask for a
+  // slot yet, because they would block the requests behind them.
   std::array<boost::intrusive::list<Request>, 2> share_queues_;
   net::Timer share_timer_{context_.timers, [this] { admit_to_share(); }};
   std::array<std::uint16_t, key_counters> requests_per_key_{};

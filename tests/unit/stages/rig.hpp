@@ -451,7 +451,7 @@ class Rig : worker::Dispatcher, worker::Control {
   std::uint64_t rings_ = 0;
   worker::UpstreamHeads heads_;
   keys::AccessGuards access_guards_{context.batch, service, 0};
-  worker::AppQueue app_queue_{context, shared_.slots, 0};
+  worker::AppQueue app_queue_{context, shared_.slots};
   worker::RestartQueue restart_queue_{context};
   std::shared_ptr<void> adapter_shared_;
   std::unique_ptr<worker::Adapter> adapter_;

@@ -1,0 +1,67 @@
+// Decides how many deliveries a member lets its app handle at once, and whose turn is next (decisions/0126). The
+// receiver decides, so the limit holds however many members send. Pure: no clock, I/O or threads.
+//
+// A delivery is the request that carries a stored message to its receiving key. It waits here before it asks for its
+// key's turn, so a waiting job never blocks the key's requests. Queues share the slots fairly. Each key competes with
+// only one delivery per queue, because any further ones would hold a slot just to wait for that key.
+#pragma once
+
+#include <boost/intrusive/list.hpp>
+
+#include "daemon/base/fair_queue.hpp"
+#include "daemon/base/time.hpp"
+
+namespace ringside::messages {
+
+// The slots for jobs at an app with this app.max_concurrency (0: not set). A backlog in one queue leaves a quarter of the
+// app's slots free. Other queues may use all but one of those.
+[[nodiscard]] FairLimits job_limits(int max_concurrency);
+
+class JobSlots {
+ public:
+  enum class State : std::uint8_t {
+    outside,
+    behind_key,  // waits for an earlier delivery with the same key and queue
+    queued,      // waits for a slot
+    running,
+    slow,  // still running, but its slot has been reclaimed
+  };
+  class Entry : public boost::intrusive::list_base_hook<> {
+   public:
+    [[nodiscard]] State state() const { return state_; }
+
+   private:
+    friend class JobSlots;
+    State state_ = State::outside;
+    std::string queue_, queue_and_key_;
+    FairQueue<Entry*>::Ticket ticket_{};  // its place in keys_ or slots_, while it waits there
+    Instant began_{};
+  };
+
+  explicit JobSlots(FairLimits limits) : slots_(limits) {}
+
+  // Starts or queues the entry. It stays `outside` if too many others are waiting.
+  void enter(Entry&, std::string_view queue, std::string_view key, Instant now);
+  void leave(Entry&, Instant now);  // call start_next() afterwards
+  // Starts a waiting entry and returns it. Null: none can start.
+  [[nodiscard]] Entry* start_next(Instant now);
+
+  // Takes the slot of a running entry if it has become slow, so that hanging handlers don't block other keys. Returns
+  // when to try again, or `never` if it has succeeded; then call start_next(). No slot is reclaimed while the app seems
+  // to be working through a queue of its own, because further requests would only time out in that queue.
+  [[nodiscard]] Instant reclaim(Entry&, Instant now);
+
+  [[nodiscard]] std::size_t queued() const { return slots_.waiting(); }
+  [[nodiscard]] std::size_t slow() const { return slow_; }
+
+ private:
+  void start(Entry&, Instant now);
+  void queue_for_slot(Entry&);
+
+  FairQueue<Entry*> keys_{{.per_flow = 1}}, slots_;
+  boost::intrusive::list<Entry> running_;  // oldest first
+  std::size_t slow_ = 0;
+  Instant app_queue_moved_at_{};  // when the oldest delivery last ended after a long time
+};
+
+}  // namespace ringside::messages
