@@ -57,6 +57,7 @@ nav:
       - concepts/effects.md
       - concepts/items.md
       - concepts/jobs.md
+      - concepts/fairness.md
       - concepts/streams.md
       - concepts/sockets.md
       - concepts/guarantees.md

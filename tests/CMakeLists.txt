@@ -101,6 +101,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
   check(benchmark_sockets benchmarks 300 python3 tests/bench/sockets.py ${briefly} --peers ws,ringside
         --clients 4 --listeners 20 --sockets 20 --settle 0 --idle 20 --watch 0.1)
   set_tests_properties(benchmark_sockets PROPERTIES SKIP_REGULAR_EXPRESSION "is missing here")  # its clients come from npm
+  check(benchmark_fairness benchmarks 120 python3 tests/bench/fairness.py --build ${CMAKE_BINARY_DIR} --seconds 2 --jobs 2000)
   check(benchmark_spill benchmarks 120 python3 tests/bench/spill.py ${briefly})
   check(benchmark_against benchmarks 120 python3 tests/bench/against.py $<TARGET_FILE:ringside> ${briefly} --starts 1
         --only two-hops,tchannel,reads,hot-file,calls)

@@ -44,7 +44,7 @@ std::string keys_with_stored_responses(const store::Page<std::string>& page, std
 
 std::string state_alarms(const std::vector<keys::Alarm>& listed, int limit) {
   Json alarms = Json::array();
-  for (const auto& [key, due] : listed) {
+  for (const auto& [key, due, label] : listed) {
     Json& each = alarms.emplace_back();
     put_key(each, key);
     each["due"] = rfc3339(due);

@@ -41,6 +41,7 @@ worker::Next JobSlotStage::on_app() {
     return worker::Next::go;
   }
   waits_at_ = worker_.waiting_.insert(worker_.waiting_.end(), this);
+  timing_.enter(entered == behind_key ? obs::Step::turn : obs::Step::queue);
   forwarding_.key_awaited(now);
   return act(forward::CountAsQueued{});  // or a backlog could use up forward.in_flight
 }

@@ -8,7 +8,7 @@
 
 #include "daemon/keys/turn.hpp"
 #include "daemon/messages/model/job_slots.hpp"
-#include "daemon/worker/exchange/http_exchange.hpp"
+#include "daemon/worker/stages/timing.hpp"
 #include "daemon/worker/upstream/wakeups.hpp"
 
 namespace ringside::messages {
@@ -43,8 +43,9 @@ class WorkerJobSlots {
 
 class JobSlotStage final : public worker::Stage, JobSlots::Entry, worker::Wakeups::Waiter {
  public:
-  JobSlotStage(worker::HttpExchange& exchange, const keys::Turn& turn, WorkerJobSlots& worker)
-      : Stage(exchange), turn_(turn), worker_(worker) {}
+  JobSlotStage(worker::HttpExchange& exchange, const keys::Turn& turn, worker::TimingStage& timing,
+               WorkerJobSlots& worker)
+      : Stage(exchange), turn_(turn), timing_(timing), worker_(worker) {}
   ~JobSlotStage() override { release(); }
 
   void release();  // gives up the slot, or the place in the queue for one
@@ -63,6 +64,7 @@ class JobSlotStage final : public worker::Stage, JobSlots::Entry, worker::Wakeup
   void start_others(Instant now);  // requires the mutex
 
   const keys::Turn& turn_;
+  worker::TimingStage& timing_;
   WorkerJobSlots& worker_;
   JobSlots* slots_ = nullptr;  // where the delivery waits or runs; null: it does neither
   std::optional<std::list<JobSlotStage*>::iterator> waits_at_;  // its place in WorkerJobSlots::waiting_

@@ -22,7 +22,7 @@ void Worker::choose_stages(worker::FeatureStages& stages) {
   if (!stages.has_turn() || !stages.request().is_delivery()) return;
   using enum worker::FeatureStages::Position;
   const keys::Turn& turn = stages.turn_stage().turn();
-  auto& slot = stages.add<JobSlotStage>(before_turn, turn, job_slots_);
+  auto& slot = stages.add<JobSlotStage>(before_turn, turn, stages.turn_stage().timing(), job_slots_);
   stages.add<DeliveryStage>(before_turn, turn, deliveries);  // also at the sender
   stages.add<IsolatedRetryStage>(in_turn, turn, node, slot);
 }

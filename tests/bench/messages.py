@@ -215,8 +215,8 @@ def inserts(each, due, receiver, in_postgres=False):
     request = "CAST('s\n/due\n\n\n' AS " + ("bytea)" if in_postgres else "BLOB)")
     return [f"""INSERT INTO ringside_state (key, version, was, type, expires, changed, slice, next_message)
                 SELECT key, {FIRST_VERSION}, 0, '', 0, 0, slice, {due} FROM senders""",
-            f"""INSERT INTO ringside_messages (key, slice, number, id, name, receiver, request, due, every, failures, failing_since, cause)
-                SELECT key, slice, column1, {digits}, '', {receiver}, {request}, {due}, 0, 0, 0, ''
+            f"""INSERT INTO ringside_messages (key, slice, number, id, name, receiver, request, due, every, failures, failing_since, cause, queue)
+                SELECT key, slice, column1, {digits}, '', {receiver}, {request}, {due}, 0, 0, 0, '', 'due'
                 FROM senders CROSS JOIN (VALUES {numbers}) AS numbers"""]
 
 

@@ -80,12 +80,14 @@ bool Handler::send_to(const std::string& receiver, bool by_effect) {
                       .failing_runs = process_.chance.chance(1, 10) ? 1 : 0,
                       .failure = std::array{404, 408, 429, 500}[process_.chance.below(4)]};
   Operation& message = history_.add({Operation::Kind::message, receiver, script, run_.id});
+  // Slow messages share a queue. Each of the others has its own, because the first segment of its path is its id.
+  const std::string path = (operation_.script.deliveries_take > 0s ? "/slow/" : "/") + to_string(message.id);
   if (by_effect) {
-    effects_ += R"(,{"send":")" + receiver + R"(","path":"/)" + to_string(message.id) + R"("})";
+    effects_ += R"(,{"send":")" + receiver + R"(","path":")" + path + R"("})";
     message.promise = Operation::Promise::arrives;
     return true;
   }
-  const Call& sent = call({operation_.key}, {"POST", "/v1/send/" + receiver + "/" + to_string(message.id)});
+  const Call& sent = call({operation_.key}, {"POST", "/v1/send/" + receiver + path});
   message.promise = sent.promise();
   return sent.response.is_success();
 }

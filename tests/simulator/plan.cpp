@@ -28,13 +28,11 @@ constexpr std::array<const char*, Fault::kinds> fault_names = {"join",
                                                                "no store",
                                                                "renewal of the store"};
 constexpr std::array<const char*, kinds_of_work> work_names = {
-    "long turns",    "few writes",      "queues",        "busy keys",
-    "odd turns",     "obstructed rows", "rivals",        "little memory",
-    "failing turns", "leaving clients", "state calls",   "calls among keys",
-    "repeats",       "alarms",          "messages",      "timed messages",
-    "streams",       "erasure",         "expiry",        "stay",
-    "learn",         "actors",          "moving shards", "jobs",
-    "poison",        "sockets",         "items",         "steps"};
+    "long turns", "few writes",    "queues",        "busy keys",       "odd turns",     "obstructed rows",
+    "rivals",     "little memory", "failing turns", "leaving clients", "state calls",   "calls among keys",
+    "repeats",    "alarms",        "messages",      "timed messages",  "streams",       "erasure",
+    "expiry",     "stay",          "learn",         "actors",          "moving shards", "jobs",
+    "poison",     "sockets",       "items",         "steps",           "backlog"};
 
 template <class T>
 T one_of(Rng& rng, std::initializer_list<T> choices) {
@@ -227,6 +225,17 @@ Plan draw_plan(std::uint64_t seed) {
 
   // These have a random stream of their own, so the seeds without them run as if they didn't exist.
   set_items_and_steps(plan, Rng(seed).fork().chance(1, 5));
+
+  // Long turns would take the app's slots too, so a backlog only comes with work that is quick.
+  plan.work.reset(static_cast<std::size_t>(Work::backlog));
+  if (Rng own = Rng(seed).fork().fork(); own.chance(1, 8)) {
+    const auto drawn = std::exchange(plan.work, {});
+    for (const Work kind : {Work::failing_turns, Work::state_calls, Work::repeats, Work::alarms,
+                            Work::sockets, Work::items, Work::steps})
+      plan.work[static_cast<std::size_t>(kind)] = drawn[static_cast<std::size_t>(kind)];
+    plan.work.set(static_cast<std::size_t>(Work::backlog));
+    if (own.chance(1, 2)) return plan;  // delays are only checked without faults
+  }
 
   if (plan.has(Work::poison) && rng.chance(1, 3)) return plan;
   add_faults(rng, plan);

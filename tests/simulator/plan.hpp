@@ -82,11 +82,13 @@ enum class Work : std::uint8_t {
   sockets,
   items,
   steps,
+  backlog,  // of jobs, at apps with app.max_concurrency
 };
-inline constexpr std::size_t kinds_of_work = 28;
+inline constexpr std::size_t kinds_of_work = 29;
 
 struct Plan {
   static constexpr Time load_begins = 10s, load_ends = 50s;
+  static constexpr std::size_t app_slots = 16;           // app.max_concurrency with Work::backlog
   static constexpr std::size_t little_memory = 1 << 20;  // state.memory with that kind of work
 
   std::uint64_t seed;

@@ -38,6 +38,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
 
   [[nodiscard]] const keys::Turn& turn() const { return turn_; }
   [[nodiscard]] HistoryStage& history() { return history_; }
+  [[nodiscard]] TimingStage& timing() { return timing_; }
   void set_rules(keys::Turn::Rules rules) { turn_.set_rules(rules); }           // for earlier stages
   [[nodiscard]] keys::TransactionGuard& transaction() { return transaction_; }  // for later stages
 

@@ -177,8 +177,8 @@ class WithOldMember(ReleaseTest):
         # A receiver takes an old message for delivered unless it is still in its outbox.
         delivery = self.recorded["delivery from old"]["request"]
         sender = delivery["ringside-sender"]
-        self.in_store("INSERT INTO ringside_messages (key, slice, number, id, receiver, request, due, every, failures, failing_since) "
-                      "VALUES (?, ?, 1, ?, ?, '', 1, 0, 0, 0)", sender, slice_of(sender), delivery["ringside-message-id"], self.key_of("delivery"))
+        self.in_store("INSERT INTO ringside_messages (key, slice, number, id, receiver, request, due, every, failures, failing_since, queue) "
+                      "VALUES (?, ?, 1, ?, ?, '', 1, 0, 0, 0, 'default')", sender, slice_of(sender), delivery["ringside-message-id"], self.key_of("delivery"))
         self.replay("delivery")
         self.assertEqual(self.requests.ask(delivery)[":status"], "204")
         request, = self.apps.requests[self.key_of("delivery")]

@@ -4,8 +4,6 @@
 
 #include <catch2/catch.hpp>
 
-#include "daemon/messages/model/send_limits.hpp"
-
 namespace ringside::dapr_actors_test {
 
 using namespace std::chrono_literals;
@@ -320,22 +318,6 @@ TEST_CASE("a deactivation takes effect if the app responds after its timeout") {
   host.actors.leave(a, due.number, status, host.now.steady);
   CHECK(host.actors.is_active(a) == (status == 503));
   CHECK((host.wake_at() != never) == (status == 503));
-}
-
-TEST_CASE("the number of timers and deactivations in flight is limited") {
-  Host host;
-  // Like the scheduler's window for Lane::memory, this one lets no request count as slow.
-  messages::SendWindow window(1, 0);
-  for (const char* key : {"dapr/T/1", "dapr/T/2"}) REQUIRE(host.add_timer(key, "t"));
-  REQUIRE(window.opens_at() <= host.now.steady);
-  const auto first = host.next();
-  REQUIRE(first);
-  const auto slot = window.begin(host.now.steady);
-  CHECK(window.opens_at() == never);
-  host.actors.on_due_ended(*first, Actors::End::over, host.now);
-  window.end(slot, host.now.steady);
-  CHECK(window.opens_at() <= host.now.steady);
-  CHECK(host.next());
 }
 
 TEST_CASE("the limits of actors and of timer bytes apply to all tables together") {

@@ -20,9 +20,9 @@ struct Member {
   void add(const std::string& key, Millis due, ring::Slice slice = 1) {
     store.add(slice, {key, start + due});
   }
-  // Returns the keys of all pages of one poll. `waits_since`: the time of the earliest alarm that has not been sent.
-  std::string poll(Millis now, std::optional<Millis> waits_since = {}) {
-    polls.tick({Instant(now), start + now}, slices, waits_since ? Instant(*waits_since) : never);
+  // Returns the keys of all pages of one poll.
+  std::string poll(Millis now) {
+    polls.tick({Instant(now), start + now}, slices);
     std::string keys;
     while (const auto scan = polls.next(0)) {
       const AlarmPage page = store.page(*scan, 2);
@@ -61,7 +61,7 @@ TEST_CASE("each alarm of the member's slices is read once, before it is due") {
 
 TEST_CASE_METHOD(Member, "one page is read at a time: first of the current scan, then of the sweep") {
   CHECK_FALSE(polls.next(0));
-  polls.tick({{}, start}, slices, never);
+  polls.tick({{}, start}, slices);
   for (const auto& [from, until] : {std::pair{start, start + limits::alarm_ahead}, {WallTime{}, start}}) {
     const auto scan = polls.next(0);
     REQUIRE(scan);
@@ -73,7 +73,7 @@ TEST_CASE_METHOD(Member, "one page is read at a time: first of the current scan,
 }
 
 TEST_CASE_METHOD(Member, "a member without slices reads nothing") {
-  polls.tick({{}, start}, {}, never);
+  polls.tick({{}, start}, {});
   CHECK_FALSE(polls.next(0));
 }
 
@@ -105,7 +105,7 @@ TEST_CASE_METHOD(Member, "a lost slice is not read any more, and the others are 
 TEST_CASE_METHOD(Member, "the alarms of a failed page are read at the next poll") {
   add("o", -1h);
   add("a", 1500ms);
-  polls.tick({{}, start}, slices, never);
+  polls.tick({{}, start}, slices);
   for (int page = 0; page < 2; ++page) {
     REQUIRE(polls.next(0));
     polls.failed();
@@ -115,13 +115,17 @@ TEST_CASE_METHOD(Member, "the alarms of a failed page are read at the next poll"
 }
 
 TEST_CASE_METHOD(Member,
-                 "a sweep reads no alarm that waits to be sent, and a lasting backlog does not prevent it") {
-  add("o", -1h);
-  CHECK(poll(0s) == "o");
-  add("a", 2500ms);
-  CHECK(poll(1s, 0s) == "a");
-  for (Millis now = 2s; now <= 1min; now += limits::alarm_poll) CHECK(poll(now, 1s).empty());
-  CHECK(poll(61s, 2500ms) == "o");
+                 "sweeps that refill a queue read every slice, and each slice comes first now and then") {
+  add("a", -1h, 1);
+  add("b", -1h, ring::slice_count / 2);
+  slices.set(ring::slice_count / 2);
+  REQUIRE(poll(0s) == "ab");
+  std::set<std::string> orders;
+  for (Millis now = 1s; now < 5s; now += limits::alarm_poll) {
+    polls.sweep_soon();
+    orders.insert(poll(now));
+  }
+  CHECK(orders == std::set<std::string>{"ab", "ba"});
 }
 
 TEST_CASE_METHOD(Member, "after a step of the clock the alarms around the new time are read") {

@@ -5,7 +5,6 @@
 #include <catch2/catch.hpp>
 
 #include "daemon/messages/model/alarm_polls.hpp"
-#include "daemon/messages/model/send_limits.hpp"
 #include "tests/unit/keys/stored_alarms.hpp"
 #include "tests/unit/messages/failed_message.hpp"
 #include "tests/unit/messages/outbox_node.hpp"
@@ -34,10 +33,11 @@ struct Timers : OutboxNode {
 
   // --- the scheduler
 
-  // Fires the next timer, which begins a check of its key's row.
+  // Fires the next timer, which puts its key into a queue.
   std::optional<messages::Due> begin_check(Millis time) {
     const auto fired = table.fire(Lane::stored, after(time));
-    return fired ? std::optional(messages::Due{fired->key}) : std::nullopt;
+    return fired ? std::optional(messages::Due{fired->key, std::any_cast<std::string>(fired->what)})
+                 : std::nullopt;
   }
   void end_due(const messages::Due& due, messages::DueEnd how, Now at) {
     outboxes.ended(table, due, how, at);
@@ -46,8 +46,10 @@ struct Timers : OutboxNode {
   // Ends checks until one yields a message.
   std::optional<messages::Due> take_due(Millis time) {
     now = after(time);
-    while (auto due = begin_check(time)) {
-      in_row(due->key, [&](AccessId) { due->message = outboxes.claim(table, due->key, now); });
+    while (next_due() <= now.steady) {
+      auto due = begin_check(time);
+      if (!due) continue;
+      in_row(due->key, [&](AccessId) { due->message = outboxes.claim(table, due->key, due->queue, now); });
       if (!due->message) continue;
       in_flight[due->message->is_alarm() ? due->key : due->message->target] = *due;
       return due;
@@ -99,10 +101,12 @@ struct Timers : OutboxNode {
   }
   void flush() { write(take()); }
   // The receiver is the target without its last letter. Only a message without a delay keeps order.
-  messages::MessageChange message(const std::string& target, std::optional<Millis> due = {}) {
+  messages::MessageChange message(const std::string& target, std::optional<Millis> due = {},
+                                  std::string queue = "default") {
     return {.message = messages::Message{.id = delivery_id(now.wall, "k", rng),
                                          .receiver = target.substr(0, target.size() - 1),
                                          .target = target,
+                                         .queue = std::move(queue),
                                          .body = Value::make(""),
                                          .keeps_order = !due,
                                          .due = due ? wall + *due : now.wall}};
@@ -118,7 +122,7 @@ struct Timers : OutboxNode {
   // A poll finds an alarm that another member has stored.
   void add(const std::string& key, Millis due, Millis time = {}) {
     others_set({key, wall + due});
-    listed_alarm({key, wall + due}, after(time));
+    listed_alarm({key, wall + due, std::string(messages::alarm_queue)}, after(time));
   }
 
   [[nodiscard]] Instant next_due() const { return table.next_due(Lane::stored); }
@@ -142,7 +146,7 @@ struct Backlog : Timers {
       others_set(alarm);
     }
   }
-  void tick(Millis now) { polls.tick(after(now), ring::all_slices, next_due()); }
+  void tick(Millis now) { polls.tick(after(now), ring::all_slices); }
   // Reads pages for as long as `polls` asks for them, and returns their alarms.
   std::vector<Alarm> read(Millis now) {
     std::vector<Alarm> all;
@@ -412,138 +416,37 @@ TEST_CASE("a paused message holds up only those that keep order behind it, until
   CHECK(node.fire_all(2min) == "a1");
 }
 
-TEST_CASE("a receiver that hangs gets no extra delivery until it is fast again") {
-  using enum messages::Destinations::Taken;
-  messages::Destinations destinations(1);
-  const auto take = [&destinations](messages::Due& due) {
-    return destinations.take(due, std::array<messages::Destinations::Limit, 1>{{{due.key, 2}}});
-  };
-  std::vector<messages::Due> slow(9, messages::Due{"slow"}), fast(2, messages::Due{"fast"});
-  REQUIRE(take(slow[0]) == all);
-  REQUIRE(destinations.count_stalled() == 0);  // this poll may have come at once
-  for (std::size_t i = 1; i < slow.size(); ++i) REQUIRE(take(slow[i]) == (i < 2 ? all : waits));
-  REQUIRE(destinations.count_stalled() == 7);
-  destinations.release(slow[0]);
-  destinations.release(slow[1]);
-  REQUIRE(destinations.count_stalled() == 0);
-  for (messages::Due& each : fast) CHECK(take(each) == all);
-  for (const messages::Due& each : fast) destinations.release(each);
-
-  for (int i = 0; i < 2; ++i) {
-    const messages::Due only = destinations.resume();
-    CHECK_FALSE(destinations.can_resume());
-    destinations.release(only);
-  }
-  REQUIRE(destinations.count_stalled() == 0);
-  destinations.release(destinations.resume());
-  CHECK(destinations.resume().key == "slow");
-  CHECK(destinations.can_resume());
+TEST_CASE("a key waits in each of its queues, so a backlog in one does not hide the others") {
+  Timers node({.memory = GENERATE(std::size_t{0}, ample_memory)});
+  node.send(
+      {node.message("a1", {}, "export"), node.message("b1", {}, "export"), node.message("c1", {}, "code")});
+  const messages::Due waiting = node.begin_check(0s).value();
+  REQUIRE(waiting.queue == "export");
+  CHECK(node.fire_all(0s) == "c1");
+  node.send({node.message("d1", {}, "export"), node.message("e1", 1min, "mail")});
+  CHECK(node.fire_all(1min) == "e1");
+  node.end_due(waiting, messages::DueEnd::goes_on, after(1min));
+  CHECK(node.fire_all(1min) == "a1 b1 d1");
 }
 
-TEST_CASE("a delivery takes its permits in order, and keeps them while it waits for the next one") {
-  using enum messages::Destinations::Taken;
-  messages::Destinations destinations(0);
-  const auto take = [&destinations](messages::Due& due) {
-    return destinations.take(due,
-                             std::array<messages::Destinations::Limit, 2>{{{due.key, 1}, {"member", 1}}});
-  };
-  messages::Due first{"a"}, second{"a"}, third{"a"}, other{"b"};
-  CHECK(take(first) == all);
-  CHECK(take(second) == waits);
-  CHECK(take(other) == waits);
-  CHECK(destinations.count_stalled() == 2);
-  CHECK_FALSE(destinations.can_resume());
-
-  destinations.release(first);
-  second = destinations.resume();
-  other = destinations.resume();
-  CHECK((second.key == "a" && other.key == "b"));
-  CHECK(take(second) == waits);
-  CHECK(destinations.count_stalled() == 0);
-  CHECK(destinations.count_stalled() == 1);  // the member has released no permit meanwhile
-  CHECK(take(other) == all);
-  destinations.release(other);
-  second = destinations.resume();
-  CHECK(take(second) == all);
-  destinations.release(second);
-  CHECK_FALSE(destinations.can_resume());
-  CHECK(take(third) == all);
+TEST_CASE("a key joins the queue that a poll names without reading its row, and only once") {
+  Timers node;
+  node.listed_alarm({"k", wall, "export"}, after(0s));
+  CHECK(node.begin_check(0s).value().queue == "export");
+  node.listed_alarm({"k", wall + 1ms, "export"}, after(1s));
+  CHECK_FALSE(node.begin_check(1s));
+  CHECK_FALSE(node.table.find("k")->known);
 }
 
-TEST_CASE("receivers share a few extra deliveries, and each can have its first one") {
-  using enum messages::Destinations::Taken;
-  messages::Destinations destinations(1);
-  const auto take = [&destinations](messages::Due& due) {
-    return destinations.take(due,
-                             std::array<messages::Destinations::Limit, 2>{{{due.key, 8}, {"member", 9}}});
-  };
-  std::vector<messages::Due> a(2, messages::Due{"a"}), b(4, messages::Due{"b"});
-  CHECK((take(a[0]) == all && take(a[1]) == all));
-  CHECK((take(b[0]) == all && take(b[1]) == waits && take(b[2]) == waits && take(b[3]) == waits));
-  destinations.release(a[0]);
-  destinations.release(a[1]);
-  destinations.release(b[0]);
-  std::string resumed;
-  while (destinations.can_resume()) resumed += destinations.resume().key;
-  CHECK(resumed == "bb");
-}
-
-TEST_CASE("the deliveries that wait for all receivers together are limited") {
-  messages::Destinations destinations(0);
-  std::map<messages::Destinations::Taken, std::size_t> counts;
-  for (std::size_t i = 0; i < limits::deliveries_waiting + 3; ++i) {
-    messages::Due due{i % 2 == 0 ? "a" : "b"};
-    ++counts[destinations.take(due, std::array{messages::Destinations::Limit{due.key, 1}})];
-  }
-  CHECK(counts[messages::Destinations::Taken::waits] == limits::deliveries_waiting);
-  CHECK(counts[messages::Destinations::Taken::too_many_wait] == 1);
-}
-
-TEST_CASE("an app that answers one request after the other gets no more than the window") {
-  messages::SendWindow window(limits::alarms_at_once, limits::alarms_slow);
-  std::list<messages::SendWindow::Slot> in_app;
-  for (Instant now = start; now < start + 2min; now += 400ms) {
-    while (window.opens_at() <= now) in_app.push_back(window.begin(now));
-    REQUIRE(in_app.size() == limits::alarms_at_once);
-    window.end(in_app.front(), now + 400ms);
-    in_app.pop_front();
-  }
-}
-
-TEST_CASE("a request that hangs frees its slot although later ones are answered") {
-  messages::SendWindow window(2, limits::alarms_slow);
-  (void)window.begin(start);
-  window.end(window.begin(start + 1s), start + 4s);
-  (void)window.begin(start + 4s);
-  CHECK(window.opens_at() == start + limits::alarm_slow_time);
-}
-
-TEST_CASE("the number of alarms in flight is limited") {
-  messages::SendWindow window(2, limits::alarms_slow);
-  const auto first = window.begin(start);
-  REQUIRE(window.opens_at() <= start);
-  (void)window.begin(start);
-  CHECK(window.in_flight() == 2);
-  CHECK(window.opens_at() == start + limits::alarm_slow_time);
-  window.end(first, start);
-  CHECK(window.in_flight() == 1);
-  CHECK(window.opens_at() <= start);
-}
-
-TEST_CASE("a slow alarm frees its slot for the next one, and the number of slow alarms is limited") {
-  messages::SendWindow window(1, limits::alarms_slow);
-  const auto first = window.begin(start);
-  CHECK(window.slow() == 0);
-  for (std::size_t i = 1; i <= limits::alarms_slow; ++i) {
-    const Instant at = start + static_cast<int>(i) * limits::alarm_slow_time;
-    REQUIRE(window.opens_at() == at);
-    (void)window.begin(at);
-    REQUIRE(window.slow() == i);
-  }
-  CHECK(window.opens_at() == never);
-  window.end(first, start + 24h);
-  CHECK(window.slow() == limits::alarms_slow - 1);
-  CHECK(window.opens_at() <= start + 24h);
+TEST_CASE("a queue that has used up an outbox's deliveries leaves one for each other queue") {
+  Timers node;
+  std::vector<messages::MessageChange> many;
+  for (std::size_t i = 0; i <= limits::outbox_in_flight; ++i)
+    many.push_back(node.message(std::to_string(i) + "x"));
+  node.send(many);
+  node.fire_all(0s);
+  node.send({node.message("a1", {}, "code"), node.message("b1", {}, "code")});
+  CHECK(node.fire_all(0s) == "a1");
 }
 
 TEST_CASE("a sweep continues where it has paused") {
@@ -577,12 +480,12 @@ TEST_CASE("30,000 alarms that keep failing do not hide one that is due later") {
   }
 }
 
-TEST_CASE("slow sweeps read ten pages a poll on average, and the current scans go on") {
+TEST_CASE("sweeps read ten pages a poll on average, and the current scans go on") {
   messages::AlarmPolls polls;
   Millis time{};
   // A sweep has 30 pages.
   const auto sweeps = [&](const ring::Slices& slices) {
-    polls.tick(after(time += limits::alarm_poll), slices, never);
+    polls.tick(after(time += limits::alarm_poll), slices);
     int swept = 0, current = 0;
     while (const auto scan = polls.next(0)) {
       AlarmPage page;
@@ -595,13 +498,11 @@ TEST_CASE("slow sweeps read ten pages a poll on average, and the current scans g
     CHECK(current == 1);
     return swept > 0;
   };
-  polls.set_slow(true);
   for (const bool expected : {true, false, false, true}) CHECK(sweeps(ring::Slices().set(0)) == expected);
   CHECK(sweeps(ring::all_slices));  // new slices do not wait
-  polls.set_slow(true);             // nor does a path that is resumed beside a paused one
+  CHECK_FALSE(sweeps(ring::all_slices));
+  polls.sweep_soon();
   CHECK(sweeps(ring::all_slices));
-  polls.set_slow(false);
-  CHECK((sweeps(ring::all_slices) && sweeps(ring::all_slices)));
 }
 
 }  // namespace ringside::outbox_timer_test

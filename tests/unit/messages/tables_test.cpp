@@ -211,6 +211,27 @@ TEST_CASE("the pages of a scan have the next message of each key in its slices a
   CHECK(at.store->scan_alarms(scan, 100)->alarms == std::vector<keys::Alarm>{{"alarm", now}});
 }
 
+TEST_CASE("a scan names a key's queue if all of its messages are in one") {
+  Outboxes at(GENERATE(from_range(test::engines())));
+  const auto send = [&](const std::string& key, const std::string& queue) {
+    auto message = at.message(key, "/", now);
+    message.queue = queue;
+    at.change(key, {{.message = message}});
+  };
+  for (int i = 0; i < 40; ++i) send("long", "export");
+  for (const char* queue : {"export", "code"}) send("mixed", queue);
+  for (int i = 0; i < 2; ++i) send("plain", "export:50%");
+  auto page = at.store->scan_alarms({.slices = ring::all_slices,
+                                     .until = now + 1ms,
+                                     .column = messages::next_due_column,
+                                     .label = messages::only_queue_sql()},
+                                    100);
+  REQUIRE(page);
+  std::ranges::sort(page->alarms, {}, &keys::Alarm::key);
+  CHECK(page->alarms ==
+        std::vector<keys::Alarm>{{"long", now, ""}, {"mixed", now, ""}, {"plain", now, "export:50%"}});
+}
+
 TEST_CASE("messages are listed by key and number, with the dead ones of a key last, in pages") {
   Outboxes at(GENERATE(from_range(test::engines())));
   const Message c = at.send("l", "c");

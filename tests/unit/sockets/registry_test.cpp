@@ -316,7 +316,7 @@ TEST_CASE("an open starts the delivery of a close that its key has brought from 
   REQUIRE(next.begin_open(1) == Begun::waits);
   next.read();
   CHECK(next.events().empty());
-  CHECK(next.table.next_due(Lane::stored) == urgent_time);
+  CHECK(next.table.next_due(Lane::stored) <= next.now.steady);
 }
 
 TEST_CASE("a close that has found no app is retried soon, and still goes before opens") {

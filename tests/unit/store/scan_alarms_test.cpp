@@ -11,7 +11,7 @@ constexpr WallTime now = test::store_now;
 
 void write(store::Store& store, const Alarms& alarms) {
   std::vector<keys::Write> writes;
-  for (const auto& [key, due] : alarms)
+  for (const auto& [key, due, label] : alarms)
     writes.push_back(
         {key, {test::store_row(1, "").version, nullptr, now, due}, test::store_row(0, "").version});
   REQUIRE(test::outcomes(store.write(writes, now)) == std::string(alarms.size(), 's'));

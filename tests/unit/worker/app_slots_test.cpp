@@ -1,7 +1,6 @@
 // The slots at the app that workers share, stressed by threads that act as the workers.
 #include <atomic>
 #include <catch2/catch.hpp>
-#include <semaphore>
 #include <thread>
 #include <vector>
 
@@ -9,64 +8,59 @@
 
 namespace app_slots_test {
 
-using namespace ringside::worker;
+using namespace ringside;
+using Acquired = worker::AppSlots::Acquired;
 
-TEST_CASE("a released slot goes to the next waiting worker, or else becomes free") {
-  AppSlots slots(1, 3);
-  std::vector<int> handed(3);
-  for (std::size_t i = 0; i < 3; ++i) slots.register_worker(i, [&handed, i] { ++handed[i]; });
-  CHECK(slots.take_free_slot());
-  CHECK_FALSE(slots.take_free_slot());
-  CHECK_FALSE(slots.start_waiting(0));
-  CHECK_FALSE(slots.start_waiting(1));
-  CHECK_FALSE(slots.release_slot(0));  // 1 is next
-  CHECK(handed == std::vector<int>{0, 1, 0});
-  CHECK_FALSE(slots.release_slot(1));
-  CHECK(handed == std::vector<int>{1, 1, 0});
-  CHECK_FALSE(slots.start_waiting(0));
-  CHECK(slots.release_slot(0));  // nobody else waits: 0 keeps it
-  CHECK_FALSE(slots.start_waiting(2));
-  slots.stop_waiting(2);
-  CHECK_FALSE(slots.release_slot(0));
-  CHECK(handed == std::vector<int>{1, 1, 0});
-  CHECK(slots.start_waiting(2));  // the slot was free
+struct Claim : worker::AppSlots::Claim {
+  void on_wake() override { has_slot = true; }
+  bool has_slot = false;
+};
+
+struct Thread {
+  boost::asio::io_context io;
+  net::WriteBatch batch{io};
+  worker::Wakeups wakeups{batch};
+};
+
+TEST_CASE("a slot that was granted to a request that has left meanwhile goes to the next one") {
+  worker::AppSlots slots(1);
+  Thread thread;
+  Claim first, second, third;
+  REQUIRE(slots.acquire(first, thread.wakeups, true) == Acquired::at_once);
+  CHECK(slots.acquire(second, thread.wakeups, false) == Acquired::refused);
+  for (Claim* each : {&second, &third})
+    REQUIRE(slots.acquire(*each, thread.wakeups, true) == Acquired::waits);
+  slots.release(first);
+  slots.release(second);
+  thread.wakeups.cancel(second);
+  thread.io.poll();
+  CHECK((!second.has_slot && third.has_slot));
 }
 
 TEST_CASE("concurrent workers never exceed the slots, lose none, and never wait for ever") {
-  constexpr int places_in_all = 2, jobs = 5000;
-  constexpr std::size_t workers = 4;
-  AppSlots slots(places_in_all, workers);
-  std::vector<std::unique_ptr<std::counting_semaphore<>>> handed;
-  for (std::size_t i = 0; i < workers; ++i) {
-    handed.push_back(std::make_unique<std::counting_semaphore<>>(0));
-    slots.register_worker(i, [semaphore = handed.back().get()] { semaphore->release(); });
-  }
-  std::atomic<int> held = 0, too_many = 0, kept = 0;
-  std::vector<std::thread> threads;
-  for (std::size_t worker = 0; worker < workers; ++worker)
-    threads.emplace_back([&, worker] {
-      for (int job = 0; job < jobs; ++job) {
-        if (!slots.take_free_slot()) {
-          if (slots.start_waiting(worker)) {
-            slots.stop_waiting(worker);
-          } else {
-            handed[worker]->acquire();
-          }
+  constexpr int all = 2;
+  worker::AppSlots slots(all);
+  std::array<Thread, 4> workers;
+  std::atomic<int> held = 0, too_many = 0;
+  std::vector<std::jthread> threads;
+  for (Thread& thread : workers)
+    threads.emplace_back([&] {
+      const auto keeps_running = boost::asio::make_work_guard(thread.io);
+      for (int job = 0; job < 2000; ++job) {
+        Claim claim;
+        claim.has_slot = slots.acquire(claim, thread.wakeups, true) == Acquired::at_once;
+        while (!claim.has_slot && job % 5 != 0) thread.io.run_one();  // every fifth gives up
+        if (claim.has_slot) {
+          too_many += ++held > all;
+          --held;
         }
-        if (++held > places_in_all) ++too_many;
-        --held;
-        if (slots.release_slot(worker)) ++kept;
-        while (handed[worker]->try_acquire())
-          (void)slots.release_slot(worker);  // handed over after this worker had got one
+        slots.release(claim);
+        thread.wakeups.cancel(claim);
       }
     });
-  for (auto& thread : threads) thread.join();
-  for (std::size_t worker = 0; worker < workers; ++worker)
-    while (handed[worker]->try_acquire()) (void)slots.release_slot(worker);
+  threads.clear();
   CHECK(too_many == 0);
-  CHECK(kept == 0);  // nobody waited while it gave one back
-  for (int i = 0; i < places_in_all; ++i) CHECK(slots.take_free_slot());
-  CHECK_FALSE(slots.take_free_slot());
+  CHECK_FALSE(slots.progress());
 }
 
 }  // namespace app_slots_test

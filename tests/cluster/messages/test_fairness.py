@@ -1,0 +1,158 @@
+"""A backlog of jobs must not keep requests, other queues or alarms waiting, and waiting must cost no writes."""
+import collections
+import contextlib
+import sqlite3
+import threading
+
+import pytest
+
+from senders import PATIENT, OwnMembers, call, respond, send
+from stores import slice_of
+from support import metric
+
+pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
+
+
+class Gate:
+    """The handler of all keys. Each job for /export waits until the test lets one more finish."""
+
+    def __init__(self, test):
+        self.permits, self.lock = threading.Semaphore(0), threading.Lock()
+        self.running, self.most, self.paths = collections.Counter(), collections.Counter(), []
+        test.addCleanup(self.let_finish, 100_000)
+        handle = test.apps.handle
+        test.apps.handle = lambda request: self.handle(request) or handle(request)
+
+    def handle(self, request):
+        self.paths.append(request.path)
+        if request.path != "/export":
+            return None
+        with self.lock:
+            self.running[request.host.name] += 1
+            self.most[request.host.name] = max(self.most[request.host.name], self.running[request.host.name])
+        self.permits.acquire()
+        with self.lock:
+            self.running[request.host.name] -= 1
+        return 200
+
+    def let_finish(self, count):
+        self.permits.release(count)
+
+    def begun(self):
+        return self.paths.count("/export")
+
+
+class Backlogs(OwnMembers):
+    def setUp(self):
+        super().setUp()
+        self.gate = Gate(self)
+
+    def export(self, count, owner=None):
+        """Each job is in the outbox of its own key."""
+        for _ in range(count):
+            self.sent(send(self.a, self.key(owner), path="/export"))
+
+    def fan_out(self, sender, receivers):
+        self.assertEqual(self.turn(sender, respond(*({"send": key, "path": "/export"} for key in receivers))).status, 200)
+
+    def wait_begun(self, count):
+        self.wait(lambda: self.gate.begun() >= count, f"{count} jobs have begun")
+
+    def wait_path(self, path):
+        self.wait(lambda: path in self.gate.paths, f"the app has got {path}")
+
+    def test_jobs_leave_a_slot_for_requests(self):
+        self.start("a", "--app-max-concurrency", "4", *PATIENT)
+        self.export(20)
+        self.wait_begun(3)
+        self.assertEqual([self.post(self.key()).status for _ in range(10)], [200] * 10)
+        self.assertEqual(self.gate.begun(), 3)
+
+    def test_a_job_that_waits_for_a_slot_does_not_block_its_key(self):
+        self.start("a", "--app-max-concurrency", "2", *PATIENT)
+        self.export(1)
+        self.wait_begun(1)
+        key = self.key()
+        self.sent(send(self.a, key, path="/export"))
+        self.wait(lambda: self.steps(key) == ["queue"], "the job waits for a slot")
+        self.assertEqual(self.post(key).status, 200)
+
+    def test_a_request_waits_for_a_job_to_end_and_goes_before_the_backlog(self):
+        self.start("a", "--app-max-concurrency", "1", "--forward-queue-wait", "1ms", *PATIENT)
+        self.export(20)
+        self.wait_begun(1)
+        key = self.key()
+        answer = self.in_background(self.post, key)
+        self.wait(lambda: answer.done() or self.steps(key) == ["queue"], "the request waits for a slot")
+        self.gate.let_finish(1)
+        self.assertEqual(answer.result().status, 200)
+
+    def test_a_job_in_another_queue_and_an_alarm_start_while_a_backlog_holds_its_slots(self):
+        self.start("a", "--app-max-concurrency", "8", *PATIENT)
+        self.export(100)
+        self.wait_begun(6)
+        self.sent(send(self.a, self.key(), path="/code"))
+        self.assertEqual(self.turn(self.key(), respond(Ringside_Alarm="1ms")).status, 200)
+        for path in ("/code", "/alarm"):
+            self.wait_path(path)
+        self.assertEqual(self.gate.begun(), 6)
+
+    def test_a_fan_out_to_another_member_does_not_hold_up_the_other_jobs_of_its_senders(self):
+        _, b = self.start("ab", "--app-max-concurrency", "8", *PATIENT)
+        senders = [self.key(self.a) for _ in range(12)]
+        for sender in senders:
+            self.fan_out(sender, [self.key(b) for _ in range(20)])
+        self.wait_begun(6)
+        self.assertEqual(self.turn(senders[-1], respond({"send": self.key(b), "path": "/code"})).status, 200)
+        self.wait_path("/code")
+        self.assertEqual(self.gate.begun(), 6)
+
+    def test_a_stored_backlog_that_overflows_the_memory_hides_no_other_queue(self):
+        self.start("a", "--app-max-concurrency", "8", *PATIENT, store=f"file:{self.folder}/state.db")
+        self.a.kill()
+        self.store_jobs([(f"row:{number}", "export") for number in range(60_000)] + [("user", "code")])
+        self.restart(self.a)
+        self.wait_path("/code")
+        self.assertLessEqual(self.gate.begun(), 6)
+
+    def store_jobs(self, jobs):
+        """Writes overdue jobs straight into the store, each due after the one before it."""
+        rows = [{"key": key, "slice": slice_of(key), "due": 1000 + number, "id": f"{1000 + number:012x}{number + 1:020x}", "queue": queue,
+                 "request": f"\n/{queue}\n\n\n".encode()} for number, (key, queue) in enumerate(jobs)]
+        with contextlib.closing(sqlite3.connect(self.folder / "state.db")) as store, store:
+            store.executemany("INSERT INTO ringside_state (key, version, was, type, expires, changed, slice, next_message) "
+                              "VALUES (:key, 1 << 24, 0, '', 0, 0, :slice, :due)", rows)
+            store.executemany("INSERT INTO ringside_messages (key, slice, number, id, receiver, request, due, every, failures, failing_since, queue) "
+                              "VALUES (:key, :slice, 1, :id, :key, :request, :due, 0, 0, 0, :queue)", rows)
+
+    def test_the_receiver_limits_its_jobs_however_many_members_send(self):
+        hosts = self.start("abc", "--app-max-concurrency", "8", *PATIENT)
+        for host in hosts:
+            self.fan_out(self.key(host), [self.key(self.a) for _ in range(16)])
+        self.wait(lambda: metric(self.a, "ringside_app_requests_open") == 48, "all deliveries have reached their member")
+        self.gate.let_finish(48)
+        self.wait_begun(48)
+        self.assertEqual(self.gate.most, {"a": 6})
+
+    def test_without_max_concurrency_an_app_gets_64_jobs_of_a_queue_at_once(self):
+        hosts = self.start("abc", *PATIENT)
+        call(self.a, "PUT", "/v1/pauses/export")
+        for host in hosts[1:] * 4:
+            self.fan_out(self.key(host), [self.key(self.a) for _ in range(16)])
+        call(self.a, "DELETE", "/v1/pauses/export")
+        self.wait_begun(64)
+        self.gate.let_finish(128)
+        self.wait_begun(128)
+        self.assertEqual(self.gate.most, {"a": 64})
+
+    def test_jobs_that_time_out_while_they_wait_are_not_written_again(self):
+        _, b = self.start("ab", "--app-max-concurrency", "2", *PATIENT)
+        self.export(1, b)
+        self.wait_begun(1)
+        sender = self.key(self.a)
+        effects = [{"send": self.key(b), "path": "/export", "timeout": "200ms"} for _ in range(10)]
+        self.assertEqual(self.turn(sender, respond(*effects)).status, 200)
+        before = metric(self.a, "ringside_state_writes_total")
+        self.wait(lambda: metric(b, 'ringside_errors_total{executed="no"}') >= 20, "each job has been turned down twice")
+        self.assertEqual(metric(self.a, "ringside_state_writes_total"), before)
+        self.assertEqual(self.listed(sender, "attempts"), [None] * 10)

@@ -1,0 +1,103 @@
+#include "daemon/base/fair_queue.hpp"
+
+#include <catch2/catch.hpp>
+#include <deque>
+
+#include "daemon/base/rng.hpp"
+
+namespace ringside::fair_queue_test {
+namespace {
+
+// An entry is one letter, which is also the name of its flow.
+struct Queue : FairQueue<char, char> {
+  using FairQueue::FairQueue;
+
+  void add(std::string_view entries) {
+    for (const char each : entries) push(each, each);
+  }
+  std::string pop_all() {
+    std::string started;
+    while (const auto next = pop()) started += *next;
+    return started;
+  }
+};
+
+}  // namespace
+
+TEST_CASE("flows take turns, however long their backlogs are") {
+  Queue queue({.slots = 1});
+  queue.add("aaaaabbc");
+  std::string order;
+  for (; queue.waiting() > 0; queue.release(order.back())) order += queue.pop_all();
+  CHECK(order == "abcabaaa");
+  CHECK(queue.empty());
+}
+
+TEST_CASE("a free slot goes to the flow that holds the fewest") {
+  Queue queue({.slots = 4});
+  queue.add("aaaaaa");
+  REQUIRE(queue.pop_all() == "aaaa");
+  queue.add("bbb");
+  for (const char* expected : {"b", "b", "a"}) {
+    queue.release('a');
+    CHECK(queue.pop_all() == expected);
+  }
+}
+
+TEST_CASE("the reserve only goes to flows that hold no slot") {
+  Queue queue({.slots = 2, .reserve = 2});
+  queue.add("aaa");
+  REQUIRE(queue.pop_all() == "aa");
+  CHECK(queue.try_acquire('b'));
+  CHECK_FALSE(queue.try_acquire('b'));
+  queue.add("ccd");
+  CHECK(queue.pop_all() == "c");
+}
+
+TEST_CASE("a flow with a higher cost gets fewer slots, but some") {
+  Queue queue({.slots = 10});
+  queue.declare('a', 8);
+  queue.add(std::string(20, 'a') + std::string(20, 'b'));
+  CHECK(std::ranges::count(queue.pop_all(), 'a') == 2);
+}
+
+TEST_CASE("a flow at its own limit holds up no other, and a removed entry never starts") {
+  Queue queue({.per_flow = 1});
+  queue.add("aab");
+  queue.remove(queue.push('c', 'c'));
+  CHECK(queue.pop_all() == "ab");
+  queue.set_flow_limit('a', 2);
+  CHECK(queue.pop_all() == "a");
+}
+
+TEST_CASE("under random use the limits hold, no usable slot stays free, and each flow keeps its order") {
+  constexpr FairLimits limits{.slots = 5, .reserve = 1, .per_flow = 3};
+  FairQueue<std::pair<std::size_t, int>, std::size_t> queue(limits);
+  std::array<std::deque<int>, 4> waiting;
+  std::array<std::size_t, 4> running{};
+  Rng rng(1);
+  for (int step = 0; step < 5000; ++step) {
+    const std::size_t flow = rng.below(waiting.size());
+    if (running[flow] > 0 && rng.chance(3, 5)) {
+      queue.release(flow);
+      --running[flow];
+    } else if (queue.try_acquire(flow)) {
+      REQUIRE(waiting[flow].empty());
+      ++running[flow];
+    } else {
+      queue.push(flow, {flow, waiting[flow].emplace_back(step)});
+    }
+    for (; const auto next = queue.pop(); waiting[next->first].pop_front()) {
+      REQUIRE(next->second == waiting[next->first].front());
+      ++running[next->first];
+    }
+    REQUIRE(queue.running() <= limits.slots + limits.reserve);
+    for (std::size_t each = 0; each < waiting.size(); ++each) {
+      const std::size_t usable = limits.slots + (running[each] == 0 ? limits.reserve : 0);
+      REQUIRE((running[each] == queue.running(each) && running[each] <= limits.per_flow));
+      REQUIRE((waiting[each].empty() || running[each] == limits.per_flow || queue.running() >= usable));
+    }
+  }
+}
+
+}  // namespace ringside::fair_queue_test

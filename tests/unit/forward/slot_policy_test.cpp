@@ -1,0 +1,66 @@
+#include "daemon/forward/slot_policy.hpp"
+
+#include <catch2/catch.hpp>
+
+namespace ringside::slot_policy_test {
+namespace {
+
+using enum forward::Workload;
+
+struct Slots : forward::SlotPolicy<forward::Workload> {
+  using SlotPolicy::SlotPolicy;
+
+  void add(forward::Workload workload, int count) {
+    for (int i = 0; i < count; ++i) (void)push(workload, workload);
+  }
+  // Returns how many requests, events and jobs have started.
+  std::array<int, 3> pop_all() {
+    std::array<int, 3> started{};
+    while (const auto next = pop()) ++started.at(static_cast<std::size_t>(*next));
+    return started;
+  }
+};
+
+}  // namespace
+
+TEST_CASE("when everything competes, requests and events share the slots, and jobs get a small part") {
+  Slots slots(17);
+  for (const auto workload : {job, event, request}) slots.add(workload, 50);
+  CHECK(slots.pop_all() == std::array{8, 8, 1});
+}
+
+TEST_CASE("jobs and events leave a slot for requests") {
+  Slots slots(4);
+  for (const auto workload : {job, event}) slots.add(workload, GENERATE(0, 9));
+  slots.pop_all();
+  CHECK(slots.try_acquire(request));
+}
+
+TEST_CASE("an event can start while long jobs hold all the slots that they may") {
+  Slots slots(2);
+  slots.add(job, 2);
+  REQUIRE(slots.pop_all() == std::array{0, 0, 1});
+  CHECK(slots.try_acquire(event));
+}
+
+TEST_CASE("the kinds of work take turns at an app with one slot") {
+  Slots slots(1);
+  for (const auto workload : {request, event, job}) slots.add(workload, 2);
+  for (const auto expected : {request, event, job, request, event, job}) {
+    REQUIRE(slots.pop() == expected);
+    REQUIRE_FALSE(slots.pop());
+    slots.release(expected);
+  }
+}
+
+TEST_CASE("requests wait longer for jobs than for each other, unless they overload the app") {
+  Slots slots(2);
+  REQUIRE(slots.try_acquire(request));
+  CHECK_FALSE(slots.is_busy_with_other_work());
+  REQUIRE(slots.try_acquire(job));
+  CHECK(slots.is_busy_with_other_work());
+  slots.add(request, 4);
+  CHECK_FALSE(slots.is_busy_with_other_work());
+}
+
+}  // namespace ringside::slot_policy_test
