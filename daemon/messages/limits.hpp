@@ -59,5 +59,6 @@ inline constexpr auto alarm_ahead = 2s;        // a poll fetches alarms due with
 inline constexpr std::size_t failing_timers = 100'000;  // most keys that wait in memory to retry a failure
 // A sweep (a scan of overdue alarms in the store) pauses while this many timers have yet to fire.
 inline constexpr std::size_t alarms_untried = 20'000;
+inline constexpr auto backlog_sweep_pause = 10s;  // time between sweeps while messages wait for their turn
 
 }  // namespace ringside::limits

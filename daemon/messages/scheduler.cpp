@@ -261,7 +261,7 @@ void Scheduler::poll_store() {
     const Now now = service_.now();
     for (auto& [id, polls] : polls_) {
       if (has_new_room) polls.sweep_soon();
-      polls.tick(now, slices[id.first]);
+      polls.tick(now, slices[id.first], waiting() > 0);
     }
   }
   read_due_pages();
@@ -269,11 +269,9 @@ void Scheduler::poll_store() {
 
 // Keys that are waiting for their turn aren't counted, so that a backlog or a hung receiver cannot stop the polling.
 void Scheduler::read_due_pages() {
-  const std::size_t untried = node_.outboxes.untried(), waiting = app_queues_.size() + own_queues_.size() +
-                                                                  unknown_queues_.size() +
-                                                                  destinations_.waiting();
+  const std::size_t untried = node_.outboxes.untried();
   for (auto& [source, polls] : polls_) {
-    auto scan = polls.next(untried - std::min(untried, waiting));
+    auto scan = polls.next(untried - std::min(untried, waiting()));
     if (!scan) continue;
     if (source.second) std::tie(scan->column, scan->label) = std::pair(next_due_column, only_queue_sql());
     context_.store->scan_alarms(

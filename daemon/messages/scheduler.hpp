@@ -119,6 +119,9 @@ class Scheduler {
   [[nodiscard]] bool has_room_for_message() const {
     return in_flight_.of(keys::Lane::stored) < limits::deliveries_in_flight;
   }
+  [[nodiscard]] std::size_t waiting() const {  // the due messages that this member has yet to send
+    return app_queues_.size() + own_queues_.size() + unknown_queues_.size() + destinations_.waiting();
+  }
   [[nodiscard]] Backlog& backlog_of(std::string_view queue);
   void start_or_queue(Due, Now);
   void start_queued(Now);

@@ -10,7 +10,7 @@ namespace ringside::simulator {
 namespace {
 
 // The limits of config/guide/operations/job-queues.md.
-constexpr int deliveries_of_outbox = 16, deliveries_to_key = 8;
+constexpr int deliveries_of_outbox = 16, deliveries_to_key = 8 + 1;  // the last one is for another queue
 
 std::string message_path(const Call& sent) {
   constexpr std::string_view name = R"("id":")";

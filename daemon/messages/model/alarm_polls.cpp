@@ -8,7 +8,7 @@
 
 namespace ringside::messages {
 
-void AlarmPolls::tick(Now now, const ring::Slices& slices) {
+void AlarmPolls::tick(Now now, const ring::Slices& slices, bool has_backlog) {
   const bool has_new_slices = (slices & ~std::exchange(slices_, slices)).any();
   if (slices.none()) return;
   // The current scan starts over if there are new slices, after a failure or a stall, and if the clock was
@@ -21,9 +21,12 @@ void AlarmPolls::tick(Now now, const ring::Slices& slices) {
 
   excess_sweep_pages_ = std::max(0, excess_sweep_pages_ - 10);
   is_sweep_wanted_ = is_sweep_wanted_ || has_new_slices;
-  if (sweep_ || (excess_sweep_pages_ > 0 && !is_sweep_wanted_)) return;
+  if (sweep_) return;
+  const bool is_postponed =
+      has_backlog && ++postponed_polls_ < limits::backlog_sweep_pause / limits::alarm_poll;
+  if ((is_postponed || excess_sweep_pages_ > 0) && !is_sweep_wanted_) return;
   sweep_ = {slices, {}, current_scan_ ? std::min(current_scan_->from, now.wall) : now.wall};
-  excess_sweep_pages_ = 0;
+  excess_sweep_pages_ = postponed_polls_ = 0;
   if (!std::exchange(is_sweep_wanted_, false) || has_new_slices) return;
 
   // The room may not be enough for all alarms, and it goes to the slices that are read first. So those take turns.

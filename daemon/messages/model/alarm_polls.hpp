@@ -17,12 +17,14 @@ namespace ringside::messages {
 // There are two scans. The *current scan* reads each alarm once, limits::alarm_ahead before it is due. A
 // *sweep* reads overdue alarms, which have either failed or were stored by another member too late for the
 // current scan, or which this member had no room for. Neither scan waits for a backlog to be sent, so a backlog in one
-// queue can't hide the alarms of another. Sweeps therefore read a backlog over and over, which is why they are limited to an
-// average of ten pages per poll. Both scans pause while many timers have yet to fire, and the sweep pauses first.
+// queue can't hide the alarms of another. To keep sweeps from reading a backlog over and over, they are less frequent while
+// there is one, and read at most ten pages per poll on average. Both scans pause while many timers have yet to fire, and the
+// sweep pauses first.
 class AlarmPolls {
  public:
   // Call once per limits::alarm_poll, with the server's slices in which this node may have keys.
-  void tick(Now, const ring::Slices&);
+  // `has_backlog`: due alarms or messages are waiting for their turn.
+  void tick(Now, const ring::Slices&, bool has_backlog = false);
   // Returns the page to read; nullopt: none now. `untried`: how many timers have yet to fire.
   [[nodiscard]] std::optional<keys::AlarmScan> next(std::size_t untried);
   // Call one of these two with the result of reading the page that next() returned.
@@ -41,6 +43,7 @@ class AlarmPolls {
   std::optional<keys::AlarmScan> rest_of_sweep_;  // follows `sweep_`
   std::size_t first_slice_ = 0;                   // where the last sweep after sweep_soon() began
   bool is_sweep_wanted_ = false;
+  int postponed_polls_ = 0;     // how often the next sweep has been put off because of a backlog
   int excess_sweep_pages_ = 0;  // pages read in excess of that average
   WallTime covered_until_{};    // the current scans have covered slices_ until this time
 };

@@ -179,10 +179,12 @@ api::Problem describe(const forward::GiveUp& end, const api::View& view, const I
       return problem(Code::app_down,
                      app + " is restarting and did not come back before the request timed out");
     case Failure::no_slot:
-      return problem(Code::overloaded,
-                     std::string("the app had no spare capacity within ") +
-                         (request.is_event_stream() ? "forward.timeout" : "forward.queue_wait") +
-                         " (app.max_concurrency)");
+      return problem(
+          Code::overloaded,
+          std::string("the app had no spare capacity within ") +
+              (request.is_event_stream() || request.is_delivery() || request.event ? "forward.timeout"
+                                                                                   : "forward.queue_wait") +
+              " (app.max_concurrency)");
     case Failure::limit:
     case Failure::app_refused: return problem(Code::overloaded, last_failure);
     case Failure::no_connection:

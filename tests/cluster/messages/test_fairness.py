@@ -126,8 +126,8 @@ class Backlogs(OwnMembers):
                               "VALUES (:key, :slice, 1, :id, :key, :request, :due, 0, 0, 0, :queue)", rows)
 
     def test_the_receiver_limits_its_jobs_however_many_members_send(self):
-        hosts = self.start("abc", "--app-max-concurrency", "8", *PATIENT)
-        for host in hosts:
+        hosts = self.start("abcd", "--app-max-concurrency", "8", *PATIENT)
+        for host in hosts[1:]:
             self.fan_out(self.key(host), [self.key(self.a) for _ in range(16)])
         self.wait(lambda: metric(self.a, "ringside_app_requests_open") == 48, "all deliveries have reached their member")
         self.gate.let_finish(48)
@@ -152,7 +152,7 @@ class Backlogs(OwnMembers):
         sender = self.key(self.a)
         effects = [{"send": self.key(b), "path": "/export", "timeout": "200ms"} for _ in range(10)]
         self.assertEqual(self.turn(sender, respond(*effects)).status, 200)
-        before = metric(self.a, "ringside_state_writes_total")
+        before = metric(self.a, 'ringside_state_writes_total{result="stored"}')
         self.wait(lambda: metric(b, 'ringside_errors_total{executed="no"}') >= 20, "each job has been turned down twice")
-        self.assertEqual(metric(self.a, "ringside_state_writes_total"), before)
+        self.assertEqual(metric(self.a, 'ringside_state_writes_total{result="stored"}'), before)
         self.assertEqual(self.listed(sender, "attempts"), [None] * 10)

@@ -68,7 +68,7 @@ class Core:
             key = receiver if to_itself else self.key(self.a)
             dead, _ = self.send_from(key, receiver, b"1", b"2")
             self.wait_states(key, "dead")
-            self.assertEqual(self.listed(key), [{"key": key, "id": dead, "receiver": receiver, "state": "dead", "path": "/in", "failures": 1,
+            self.assertEqual(self.listed(key), [{"key": key, "id": dead, "receiver": receiver, "state": "dead", "path": "/in", "queue": "in", "failures": 1,
                                                  "cause": f"status {status}", "attempts": 1, "died": ANY}])
             self.assertEqual(retry(self.a, key, dead).status, 204)
             self.wait_states(key)
@@ -352,9 +352,7 @@ class Faults(OwnMembers):
         self.in_background(self.turn, self.key(), hold)
         hold.arrived()
         self.sent(send(self.a, key))
-        times, due = set(), self.listed(key, "due")
-        self.wait(lambda: times.add(self.sql("SELECT due FROM ringside_messages")) or len(times) >= 3, "the message has been put off twice")
-        self.assertEqual(self.listed(key, "due"), due)
+        self.wait(lambda: self.steps(key) == ["queue"], "the message waits for the app")
         self.assertEqual((self.listed(key, "failures"), metric(self.a, 'ringside_messages_total{result="failed"}')), ([None], 0))
         hold.release()
         self.wait_value(key, b"m")

@@ -21,8 +21,8 @@ struct Member {
     store.add(slice, {key, start + due});
   }
   // Returns the keys of all pages of one poll.
-  std::string poll(Millis now) {
-    polls.tick({Instant(now), start + now}, slices);
+  std::string poll(Millis now, bool has_backlog = false) {
+    polls.tick({Instant(now), start + now}, slices, has_backlog);
     std::string keys;
     while (const auto scan = polls.next(0)) {
       const AlarmPage page = store.page(*scan, 2);
@@ -126,6 +126,16 @@ TEST_CASE_METHOD(Member,
     orders.insert(poll(now));
   }
   CHECK(orders == std::set<std::string>{"ab", "ba"});
+}
+
+TEST_CASE_METHOD(Member, "a backlog makes sweeps less frequent, but does not prevent them") {
+  add("o", -1h);
+  CHECK(poll(0s) == "o");
+  add("a", 2500ms);
+  CHECK(poll(1s, true) == "a");
+  for (Millis now = 2s; now < limits::backlog_sweep_pause; now += limits::alarm_poll)
+    CHECK(poll(now, true).empty());
+  CHECK(poll(limits::backlog_sweep_pause, true) == "oa");
 }
 
 TEST_CASE_METHOD(Member, "after a step of the clock the alarms around the new time are read") {
