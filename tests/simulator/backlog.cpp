@@ -24,6 +24,7 @@ class BacklogWork final : public FeatureWork {
     clients_.begin_at(Plan::load_begins, 1, [this](Clients&, const std::string&) { export_jobs(); });
     for (Time at = Plan::load_begins + 3s; at < backlog_lasts_until; at += between(rng_, 500ms, 2s))
       clients_.begin_at(at, 1, [this](Clients&, const std::string& key) { probe(key); });
+    history_.flood = {flood.begin, flood.end + 2s};
     clients_.begin_at(flood.begin, static_cast<int>(plan_.members * Plan::app_slots * 3 / 2),
                       [this](Clients&, const std::string& key) { keep_requesting(key); });
   }

@@ -146,6 +146,7 @@ struct History {
   std::deque<Call> calls;
   std::deque<Run> runs;
   std::deque<Played> faults;
+  std::optional<Span> flood;                               // when requests have filled the slots of all apps
   std::vector<std::pair<Time, std::string>> ring_changes;  // with the member's name
   std::vector<std::pair<Time, std::string>> outvoted;      // likewise, when a member logs that
   std::vector<std::pair<Time, std::string>> deaths;        // of daemons, by a kill or a power loss

@@ -673,7 +673,9 @@ class RoomJudge {
     const auto check_wait = [&](Time since, Id event, const std::string& name) {
       if (runs_[event].empty()) return;
       const Span wait{since, runs_[event].front()->span.begin};
-      if (longest_idle_time(wait) > idle_limit && history_.is_calm(wait))
+      // In a flood of requests an event also waits for a slot at the app, but only for the next one.
+      const bool meets_flood = history_.flood && wait.overlaps(*history_.flood);
+      if (longest_idle_time(wait) > idle_limit + (meets_flood ? 2s : 0s) && history_.is_calm(wait))
         report("needless_wait", visit, wait.end,
                "has waited for its " + name + " event since " + seconds(since) + ", while the key was idle");
     };
