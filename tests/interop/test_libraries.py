@@ -315,7 +315,7 @@ class Turns:
 class FanOut:
     """For one framework of each language."""
 
-    def test_a_turn_sends_10000_messages_atomically(self):
+    def test_a_turn_sends_1000_messages_atomically(self):
         self.host = self.cluster.add("a", flags=["--state-store", f"file:{self.folder}/state.db", "--workers", "1"])
         self.host.app = self.start_app(f"http://{self.host.api_address}")
         self.host.app_address = f"127.0.0.1:{self.port}"
@@ -325,11 +325,11 @@ class FanOut:
             with contextlib.closing(sqlite3.connect(self.folder / "state.db", timeout=WAIT_SECONDS)) as file:
                 return file.execute("SELECT count(DISTINCT receiver) FROM ringside_messages").fetchone()[0]
 
-        fan_out = ["fan_out", 10_000, "x" * 2500, {"delay": "1h"}]  # too much for one call
+        fan_out = ["fan_out", 1000, "x" * 2500, {"delay": "1h"}]  # too much for the header
         self.turn(fan_out, ["cancel", "missing", {"if_exists": False}], status=500)
         self.assertEqual(stored(), 0)
         self.turn(fan_out)
-        self.assertEqual(stored(), 10_000)
+        self.assertEqual(stored(), 1000)
 
 
 UVICORN = f"{sys.executable} -m uvicorn --port $PORT --factory"

@@ -177,12 +177,12 @@ class ItemsInMemory(ItemRules, unittest.TestCase):
 class Fakes(unittest.TestCase):
     def test_a_turn_has_a_limited_number_and_size_of_effects(self):
         turn = ringside.Turn("k")
-        for add, most, error in ((lambda: turn.send("b", "/"), 10_000, "10000 jobs"), (lambda: turn.append("s", 1), 1000, "1000 stream appends"),
+        for add, most, error in ((lambda: turn.send("b", "/"), 1000, "1000 jobs"), (lambda: turn.append("s", 1), 1000, "1000 stream appends"),
                                  (lambda: turn.emit("id", bytes(MIB)), 8, "in total")):
             for _ in range(most):
                 add()
             self.assertRaisesRegex(ValueError, error, add)
-        self.assertEqual(len(turn.effects), 11_008)
+        self.assertEqual(len(turn.effects), 2008)
 
     def test_a_step_cannot_change_the_turn_but_concurrent_code_can(self):
         turn = ringside.Turn("k", message_id="1")

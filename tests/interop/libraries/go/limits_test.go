@@ -49,10 +49,10 @@ func TestEffectsAreAcceptedUpToTheFixedLimits(t *testing.T) {
 		must(add(strings.Repeat("x", limit-2)))
 	}
 	fails(t, turn.AppendLive("k", "s", strings.Repeat("x", 2<<20)), "the limit is")
-	for i := 1; i < 10000; i++ {
+	for i := 1; i < 1000; i++ {
 		turn.Send("b", "/", nil)
 	}
-	fails(t, turn.TrySend("b", "/", nil), "10000 jobs")
+	fails(t, turn.TrySend("b", "/", nil), "1000 jobs")
 	for i := 1; i < 4; i++ {
 		turn.Append("s", strings.Repeat("x", 2<<20-2))
 	}
