@@ -364,6 +364,7 @@ void ViewMaker::warn_of_self(const swim::Node& node, const ViewInputs& inputs, a
     view.warnings.push_back({"name_conflict", view.name_conflict});
   }
   std::ranges::copy(inputs.store_warnings, std::back_inserter(view.warnings));
+  if (auto warning = inputs.app.pile_up_warning()) view.warnings.push_back(std::move(*warning));
   const auto* self = api::member_at(view, view.address);
   if (self != nullptr && self->damped)
     view.warnings.push_back({"damped",

@@ -181,6 +181,7 @@ void AppWatch::move(const config::AppSettings& to) {
   probe_.reset();
   logged_causes_.clear();
   port_advice_.clear();
+  pile_ups_ = {};
   watched_since_ = Clock::now();
   const AppState before = app().state;
   health_.move(to, net::now());
@@ -203,7 +204,37 @@ void AppWatch::advance() {
   const auto previous_tally = std::exchange(exported_tally_, health_.tally());
   metrics_.control.app_probes_passed.add(exported_tally_.passed - previous_tally.passed);
   metrics_.control.app_probes_failed.add(exported_tally_.failed - previous_tally.failed);
-  timer_.at(health_.next_deadline());
+  const Instant next_sample = sample_load();
+  timer_.at(std::min(health_.next_deadline(), next_sample));
+}
+
+// An idle app needs no timer for this, because its health probes come often enough.
+Instant AppWatch::sample_load() {
+  if (settings().max_concurrency > 0) return never;
+  AppLoad load{.open = metrics_.sum(&obs::WorkerMetrics::app_open) -
+                       metrics_.sum(&obs::WorkerMetrics::app_streams)};
+  for (const auto& worker : metrics_.workers) {
+    for (std::size_t i = 0; i < load.responses.size(); ++i) load.responses[i] += worker->app_seconds.count(i);
+    load.response_us += worker->app_seconds.sum_us();
+  }
+  const Instant now = Clock::now();
+  if (pile_ups_.on_sample(now, load)) {
+    if (const auto warning = pile_up_warning())
+      obs::log(Level::warn, warning->code, {{"cause", warning->detail}});
+    on_change_();
+  }
+  return load.open > 0 ? now + PileUpDetector::sample_interval : never;
+}
+
+std::optional<api::Warning> AppWatch::pile_up_warning() const {
+  const std::optional<PileUp>& found = pile_ups_.found();
+  if (!found) return std::nullopt;
+  const std::string capacity = std::to_string(found->capacity);
+  return api::Warning{"app_queueing",
+                      "requests are piling up in the app: it was given about " +
+                          std::to_string(found->requests) + " at once, but seems to handle only " + capacity +
+                          " at a time; set app.max_concurrency to " + capacity +
+                          ", or to its number of workers or threads, so that ringside can queue them fairly"};
 }
 
 AppActivity AppWatch::current_activity() const {

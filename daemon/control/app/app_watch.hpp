@@ -12,6 +12,7 @@
 #include "daemon/api/view.hpp"
 #include "daemon/config/config.hpp"
 #include "daemon/control/app/app_health.hpp"
+#include "daemon/control/app/pile_up.hpp"
 #include "daemon/net/host_watch.hpp"
 #include "daemon/net/timers.hpp"
 #include "daemon/obs/catalog.hpp"
@@ -23,7 +24,7 @@ class AppProbe;
 
 class AppWatch {
  public:
-  // `changed` is called when app(), addresses() or may_own_keys() changes.
+  // `changed` is called when app(), addresses(), may_own_keys() or pile_up_warning() changes.
   AppWatch(boost::asio::io_context&, const config::AppSettings&, obs::Metrics&,
            std::function<void()> changed);
   ~AppWatch();
@@ -47,11 +48,15 @@ class AppWatch {
   // Identifies the app's listening process. Empty if the app is on another machine or in another network
   // namespace.
   [[nodiscard]] const std::string& process() const { return process_; }
+  // Set while requests pile up in an app that has no app.max_concurrency.
+  [[nodiscard]] std::optional<api::Warning> pile_up_warning() const;
 
  private:
   // Handles expired deadlines, starts a probe if one is due, and sets the timer.
   void advance();
   [[nodiscard]] AppActivity current_activity() const;
+  // Returns when to call it again.
+  [[nodiscard]] Instant sample_load();
   void on_probe(ProbeOutcome);
   // Updates the metrics, the log and the ids of the app's run after its state may have changed.
   void report_state_change(api::AppState before);
@@ -67,6 +72,7 @@ class AppWatch {
   net::Timer timer_{timers_, [this] { advance(); }};
   net::HostWatch host_{io_, timers_, on_change_};
   AppHealth health_;
+  PileUpDetector pile_ups_;
   bool is_only_owner_ = false;
   std::string life_, process_;
   std::unique_ptr<AppProbe> probe_,
