@@ -477,7 +477,8 @@ paths:
       summary: Send a message to a key
       description: >-
         Stores a message, which the key's app later receives as POST {path} with the same query, body (at most 256
-        KiB) and Content-Type. That request has Ringside-Message-Id and Ringside-Attempt, plus Ringside-Sender if a
+        KiB) and Content-Type. That request has Ringside-Message-Id, Ringside-Attempt and Ringside-Scheduled-At (the RFC
+        3339 time that the message or this run was scheduled for), plus Ringside-Sender if a
         turn sent the message. Sending needs the store, but works even if no app is running.
 
 
@@ -495,10 +496,12 @@ paths:
         - {name: Ringside-Timeout, in: header, schema: {type: string, example: 10m}, description: the timeout for this call and for each delivery attempt; overrides forward.timeout}
         - {name: Ringside-Max-Attempts, in: header, schema: {type: integer, minimum: 1}, description: "dead-letter the message after this many attempts, instead of after 24 hours"}
         - {name: Ringside-On-Dead, in: header, schema: {type: string, maxLength: 256, example: /refund}, description: "if the message is dead-lettered, notify the outbox's key with a message to this path"}
+        - {name: Ringside-Deadline, in: header, schema: {type: string, example: 10m}, description: "drop the message if it can't start within this duration after its scheduled time, or by this RFC 3339 time; with Ringside-On-Dead it is dead-lettered instead. A recurring message needs a duration"}
+        - {name: Ringside-Queue, in: header, schema: {type: string, minLength: 1, maxLength: 128, example: "export:acme"}, description: "the message's queue, in ASCII without spaces or *; the default is the first segment of the path, and the prefix `ringside:` is reserved"}
         - {name: Ringside-Delay, in: header, schema: {type: string, example: 30s}, description: "don't deliver before this duration has passed, or before this RFC 3339 time"}
         - {name: Ringside-Every, in: header, schema: {type: string, example: 24h}, description: "repeat at this interval, at least 100ms; missed runs are combined into one delivery"}
         - {name: Ringside-Cron, in: header, schema: {type: string, maxLength: 256, example: "0 2 * * * Europe/Berlin"}, description: "repeat on this cron schedule: five fields and an optional IANA time zone; can't be combined with Ringside-Every"}
-        - {name: Ringside-Name, in: header, schema: {type: string, minLength: 1, maxLength: 256}, description: replace the message with this name and receiver in the same outbox; an unchanged schedule keeps its next due time; `alarm` is reserved}
+        - {name: Ringside-Name, in: header, schema: {type: string, minLength: 1, maxLength: 256}, description: replace the message with this name and receiver in the same outbox; an unchanged schedule keeps its next due time and a changed one keeps a due or failing run; `alarm` is reserved}
         - {name: Idempotency-Key, in: header, schema: {type: string}, description: a retry returns the id of the first message instead of sending another}
       requestBody: {$ref: "#/components/requestBodies/any"}
       responses:
@@ -574,8 +577,11 @@ paths:
     parameters: *message_parameters
     post:
       tags: [messages]
-      summary: Retry a failing or dead-lettered message now
-      description: Any other message gets 404. A retried dead letter may arrive after messages that were sent later.
+      summary: Run a waiting, failing or dead-lettered message now
+      description: >-
+        A waiting schedule gets an extra run, and keeps its regular ones. If a name matches failing or dead-lettered
+        messages, only those are retried. A retried dead letter has no deadline, and may arrive after messages that were
+        sent later. The name `alarm` fires the key's alarm, or gets 409 if that is already due.
       responses: *message_changed
   /v1/pauses:
     get:
@@ -2508,13 +2514,16 @@ components:
         key: {type: string, description: the key whose outbox has the message}
         key_encoding: {type: string, enum: [percent]}
         id: {type: string, pattern: "^[0-9a-f]{32}$"}
-        delivered_as: {type: string, description: "the Ringside-Message-Id of a schedule's dead-lettered run. In API calls, that id refers to the schedule"}
+        delivered_as: {type: string, description: "the Ringside-Message-Id of a run that has left its schedule, such as a dead letter. API calls need `id`"}
         receiver: {type: string}
         receiver_encoding: {type: string, enum: [percent]}
         state: {type: string, enum: [waiting, running, paused, failing, dead]}
         path: {type: string, description: "includes the query, except for a socket event; omitted for an alarm or a Dapr reminder"}
         name: {type: string}
         due: {type: string, format: date-time, description: the time of the next attempt; omitted if the message is dead-lettered}
+        scheduled_at: {type: string, format: date-time, description: the time that the handler gets in Ringside-Scheduled-At}
+        deadline: {type: string, format: date-time, description: no attempt starts after this time}
+        queue: {type: string, example: "export:acme"}
         every: {type: string, example: 24h}
         cron: {type: string, example: "0 2 * * * Europe/Berlin"}
         timeout: {type: string, example: 10m}

@@ -198,4 +198,15 @@ Result<WallTime, std::string> next_time(std::string_view expression, WallTime af
   return std::min(*next, cron->search(now.trans, after).value_or(*next));
 }
 
+Result<WallTime, std::string> nearest_time(std::string_view expression, WallTime time) {
+  constexpr Millis largest_shift = std::chrono::hours(26);  // from UTC-12 to UTC+14
+  const auto later = next_time(expression, time - Millis(1));
+  if (!later || *later == time) return later;
+  WallTime nearest = *later;
+  for (auto earlier = next_time(expression, time - std::min(*later - time, largest_shift));
+       earlier && *earlier < time; earlier = next_time(expression, *earlier))
+    nearest = *earlier;
+  return nearest;
+}
+
 }  // namespace ringside::calendar

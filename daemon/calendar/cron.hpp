@@ -25,4 +25,8 @@ namespace ringside::calendar {
 // its time zone. A zone is loaded from the system's tzdata on first use, and then cached. Thread-safe.
 [[nodiscard]] Result<WallTime, std::string> next_time(std::string_view expression, WallTime after);
 
+// Returns the match that is closest to `time`, which is `time` itself if it matches. Given a match from before
+// the zone's rules changed, this is where that match has moved to. Fails like next_time().
+[[nodiscard]] Result<WallTime, std::string> nearest_time(std::string_view expression, WallTime time);
+
 }  // namespace ringside::calendar

@@ -148,6 +148,8 @@ causes is applied exactly once.
       --name NAME             name the message, replacing any message of the same name on this key
       --timeout DURATION      timeout for each attempt (default: forward.timeout)
       --max-attempts N        dead-letter the message after N attempts (default: keep retrying for 24 hours)
+      --queue NAME            put the message in this queue (default: the first segment of its path)
+      --deadline TIME         drop the message if it hasn't started this long after it was due, or by this time
       --on-dead PATH          notify the key at this path if the message is dead-lettered
 )"},
     Command{.run = ask_apps, .text = R"(ask [METHOD] /path
@@ -264,7 +266,7 @@ that receives it. A PATH can end in * to match a prefix.
       --cause TEXT            only messages whose last error contains this text
       --show ID               print the key's message with this ID or name, including its body
       --cancel ID             cancel a message, aborting any delivery in progress
-      --retry ID              retry a failing or dead-lettered message now
+      --retry ID              run a waiting, failing or dead-lettered message now; a schedule gets an extra run
       --cancel-all            cancel every matching message, after asking for confirmation
       --retry-all             retry every matching message that is failing or dead-lettered
       --dry-run               list what --cancel-all or --retry-all would affect, without changing anything

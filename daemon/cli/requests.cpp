@@ -179,6 +179,8 @@ void send_message(const Context& cli) {
                                     {"--name", "Ringside-Name"},
                                     {"--timeout", "Ringside-Timeout"},
                                     {"--max-attempts", "Ringside-Max-Attempts"},
+                                    {"--queue", "Ringside-Queue"},
+                                    {"--deadline", "Ringside-Deadline"},
                                     {"--on-dead", "Ringside-On-Dead"}})
     if (const auto value = cli.get(flag)) {
       if (std::ranges::any_of(*value,

@@ -4,6 +4,7 @@
 #include "daemon/messages/delivery_call.hpp"
 
 #include "daemon/messages/worker.hpp"
+#include "daemon/obs/log.hpp"
 
 namespace ringside::messages {
 
@@ -35,6 +36,7 @@ void DeliveryCall::start(const worker::IncomingRequest& call, bool) {
           return read ? store::Answer<bool>(true) : read.error();
         },
         [this](bool) { reply_text(204); });
+  if (target == replan_path) return replan(call.key);
 
   const auto query = worker::query_of(target);
   const auto id = query ? keys::parse_repeat_id(query->get("id").value_or("")) : std::nullopt;
@@ -49,6 +51,23 @@ void DeliveryCall::start(const worker::IncomingRequest& call, bool) {
                     if (!end) return refuse(end.error());
                     is_message_gone_ ? refuse(message_is_gone()) : reply_text(204);
                   });
+}
+
+void DeliveryCall::replan(const std::string& key) {
+  const auto edit = [this, key](const keys::StateSnapshot& snapshot) -> std::optional<keys::Change> {
+    const WallTime now = context_.key_service->now().wall;
+    const OutboxPtr outbox = outbox_of(snapshot.parts);
+    keys::Change change;
+    for (const MessagePtr& each : messages_of(outbox))
+      if (each->is_ahead_of_clock(now))
+        change.operations.add(MessageChange{each->id, each->with_corrected_clock(now)});
+    if (change.operations.of<MessageChange>().empty()) return std::nullopt;
+    obs::log(obs::Level::info, "messages_replanned",
+             {{"key", key}, {"cause", "the clock has been set back since they were planned"}});
+    return change;
+  };
+  row_edit_.start(key, worker::RowEdit::Kind::change, edit,
+                  [this](const worker::RowEdit::End& end) { end ? reply_text(204) : refuse(end.error()); });
 }
 
 void DeliveryCall::cancel() {

@@ -22,11 +22,15 @@ inline constexpr std::string_view abort_path = "/v1/deliveries/abort";
 inline constexpr std::string_view running_path = "/v1/deliveries/running";
 // GET that makes a member reread the paused paths from the store.
 inline constexpr std::string_view paused_path = "/v1/deliveries/paused";
+// POST, routed by the outbox's key. Corrects the times of its messages that a wrong clock has planned.
+inline constexpr std::string_view replan_path = "/v1/deliveries/replan";
 
 // Members tell each other about a delivery with these two headers. The first is absent on a first attempt.
 inline constexpr std::string_view attempt_field = "Ringside-Attempt", isolated_retry_field = "Ringside-Trial";
 // The message's queue, by which its receiver shares out the app's capacity.
 inline constexpr std::string_view queue_field = "Ringside-Job-Queue";
+// The deadline of a message that has one, in milliseconds since 1970.
+inline constexpr std::string_view start_by_field = "Ringside-Start-By";
 
 // The header Ringside-Trial marks a delivery as an isolated retry. Its value is one of these words, which
 // says which of the message's isolated retries this is, followed by the encoded key of the outbox. "lost"
@@ -54,6 +58,8 @@ class DeliveryCall final : public worker::KeyCall {
   void cancel() override;
 
  private:
+  void replan(const std::string& key);
+
   worker::RowEdit row_edit_;
   // The message was cancelled or replaced before the marker could be stored.
   bool is_message_gone_ = false;

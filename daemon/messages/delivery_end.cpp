@@ -63,6 +63,15 @@ OwnResult result_of_grpc(std::string_view status) {
                                                                         : OwnResult::Outcome::failed};
 }
 
+std::optional<OwnResult> result_without_attempt(const Message& message, WallTime now) {
+  if (message.is_premature(now)) return OwnResult{.cause = {}, .outcome = OwnResult::Outcome::premature};
+  if (now < message.deadline()) return std::nullopt;
+  return OwnResult{
+      .cause = std::string(deadline_cause),
+      .remedy = "find out why the message waited or failed for so long, or give it a later deadline",
+      .outcome = OwnResult::Outcome::expired};
+}
+
 OwnResult result_of(const http::ResponseHead& head, const std::function<WallTime()>& now) {
   if (const auto error = http::find(head.fields, "ringside-error")) return result_of_error(*error);
   if (head.status / 100 == 2) return result_of_grpc(http::find(head.fields, "grpc-status").value_or("0"));

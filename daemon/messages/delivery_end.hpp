@@ -41,6 +41,9 @@ struct OwnResult {
 // `status` is the grpc-status of a complete response, or empty if it has none.
 [[nodiscard]] OwnResult result_of_grpc(std::string_view status);
 
+// Returns the result for a message that must not be sent at this time, although it is due.
+[[nodiscard]] std::optional<OwnResult> result_without_attempt(const Message&, WallTime now);
+
 // What the scheduler must do after a delivery, the request that carries a message to its receiver.
 enum class DeliveryEnd : std::uint8_t {
   cancelled,                // the message was gone before it ran

@@ -35,6 +35,15 @@ class DeliveryLog {
       log(obs::Level::warn, after.is_alarm() ? "alarm_failed" : "message_failed", key, after, result);
   }
 
+  // For an attempt that drop_or_move() has dealt with. A missing handler isn't logged again, because the
+  // schedule's dead letter has already reported it.
+  void record_drop(std::string_view key, const Message& message, const OwnResult& result) {
+    if (result.outcome == OwnResult::Outcome::no_handler) context_.metrics.messages_skipped.add();
+    if (result.outcome != OwnResult::Outcome::expired) return;
+    context_.metrics.messages_expired.add();
+    if (expiry_throttle_.due(Clock::now())) log(obs::Level::warn, "message_expired", key, message, result);
+  }
+
  private:
   void log(obs::Level level, std::string_view event, std::string_view key, const Message& message,
            const OwnResult& result) const {
@@ -55,7 +64,7 @@ class DeliveryLog {
   }
 
   worker::Context& context_;
-  obs::LogThrottle failure_throttle_, dead_letter_throttle_;
+  obs::LogThrottle failure_throttle_, dead_letter_throttle_, expiry_throttle_;
 };
 
 }  // namespace ringside::messages

@@ -38,7 +38,8 @@ constexpr api::Option send_options[] = {{"send", {}, api::read_string},
                                         option::timeout,
                                         {option::max_attempts.field, {}, read_max_attempts},
                                         option::on_dead,
-                                        option::queue};
+                                        option::queue,
+                                        option::deadline};
 constexpr api::Option cancel_options[] = {
     {"cancel", {}, api::read_string}, {"receiver", {}, api::read_string}, {"if_exists", {}, api::read_flag}};
 

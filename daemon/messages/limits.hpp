@@ -33,6 +33,10 @@ inline constexpr std::size_t deliveries_in_flight = 960;
 // Most keys that wait in memory to send a message. The others are left in the store until there is room.
 inline constexpr std::size_t deliveries_waiting = 100'000;
 inline constexpr auto message_every_min = 100ms;
+// A schedule or retry is planned again if the clock is set back by more than its wait, within these bounds.
+inline constexpr auto clock_step_min = 5s;
+inline constexpr auto clock_step_max = 3h;
+inline constexpr int clock_repairs = 1000;           // most such messages that one query of a shard returns
 inline constexpr auto message_pause_max = 4min;      // cap of the retry backoff, before jitter
 inline constexpr auto message_retry_time = 24h;      // a message is dead-lettered after failing this long
 inline constexpr auto message_rollout_time = 15min;  // the same if the app has no handler for the message

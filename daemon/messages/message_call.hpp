@@ -4,7 +4,7 @@
 //                                          to the receiver's outbox if the call is not part of a turn
 //   DELETE /v1/messages/{key}/{id}         cancels a message; {id} can also be a name or a list of ids
 //                                          separated by commas
-//   POST   /v1/messages/{key}/{id}/retry   retries a failing or dead-lettered message now
+//   POST   /v1/messages/{key}/{id}/retry   runs a waiting, failing or dead-lettered message now
 //
 // A turn is a request's exclusive access to its key, and its changes are committed together.
 #pragma once

@@ -92,8 +92,38 @@ std::optional<api::Problem> read_times(const Send& send, WallTime now, Message& 
   }
   message.due = *due;
   message.every = *period;
+  if (message.repeats() && !(delay && parse_rfc3339(*delay))) message.set_valid_from(now);
   message.keeps_order = !delay && !message.repeats();
   return std::nullopt;
+}
+
+// A time that has already passed is no error, because that would fail a turn just for being slow.
+std::optional<api::Problem> read_deadline(const Send& send, Message& message) {
+  const auto text = send.arguments.get(option::deadline);
+  if (!text) return std::nullopt;
+  const std::string name = send.arguments.name_of(option::deadline);
+  MessageOptions options = message.options();
+  if (const auto time = parse_rfc3339(*text)) {
+    if (message.repeats())
+      return bad_request_error(
+          name + " applies to each run of a recurring message, so it must be a duration such as 10m");
+    options.deadline = std::max(*time, WallTime{}) - message.due;
+  } else if (const auto duration = parse_duration(*text); duration && *duration > Millis::zero()) {
+    options.deadline = *duration;
+  } else {
+    return bad_request_error(name +
+                             " must be a positive duration such as 10m or a time with a zone such as " +
+                             rfc3339(message.due) + ", not " + quote(*text));
+  }
+  message.set_options(std::move(options));
+  return std::nullopt;
+}
+
+api::Problem no_room_error(std::size_t factor) {
+  return {api::Code::outbox_full, "an outbox can hold at most " +
+                                      std::to_string(factor * limits::outbox_messages) + " messages with " +
+                                      print_size(static_cast<std::int64_t>(factor * limits::outbox_bytes)) +
+                                      " in total"};
 }
 
 // Cancels the pending on_dead notices of dead letters that are being retried, so that the app does not
@@ -130,7 +160,7 @@ void inherit_trace_context(MessageOptions& options, const http::RequestHead& hea
 
 Result<Message, api::Problem> read_message(const worker::Context& context, const Send& send) {
   for (const api::Option& each : {api::content_type, option::delay, option::every, option::cron, option::name,
-                                  option::max_attempts, option::on_dead, option::queue})
+                                  option::max_attempts, option::on_dead, option::queue, option::deadline})
     if (auto fault = send.arguments.check(each, limits::message_field_bytes))
       return bad_request_error(std::move(*fault));
   Message message{.id = {},
@@ -150,6 +180,7 @@ Result<Message, api::Problem> read_message(const worker::Context& context, const
   if (auto problem = read_queue(send, message)) return *problem;
   if (auto problem = read_options(context, send, message)) return *problem;
   if (auto problem = read_times(send, context.key_service->now().wall, message)) return *problem;
+  if (auto problem = read_deadline(send, message)) return *problem;
   return message;
 }
 
@@ -216,16 +247,14 @@ std::optional<keys::Change> MessageEdit::change_for_send(const keys::StateSnapsh
   sent_id_ = message_.id;
   if (message_.repeats())
     for (const MessagePtr& former : messages_of(outbox))
-      if (message_.has_schedule_of(*former)) sent_id_ = former->id;
+      if (message_.has_schedule_of(*former) && !former->is_ahead_of_clock(context_.key_service->now().wall))
+        sent_id_ = former->id;
   // This way the id still names the schedule even if the former message is gone by the time of the commit.
   message_.id.low = sent_id_.low;
   keys::Change change{.operations = keys::just(MessageChange{.message = message_})};
   const std::size_t factor = scope_.has_reserve ? limits::outbox_reserve_factor : 1;
   if (!has_room(outbox, change.operations.of<MessageChange>(), factor)) {
-    refusal_ = {api::Code::outbox_full,
-                "an outbox can hold at most " + std::to_string(factor * limits::outbox_messages) +
-                    " messages with " + print_size(static_cast<std::int64_t>(factor * limits::outbox_bytes)) +
-                    " in total"};
+    refusal_ = no_room_error(factor);
     return std::nullopt;
   }
   if (repeat)
@@ -316,20 +345,52 @@ std::optional<keys::Change> MessageEdit::change_for_cancel_or_retry(const keys::
   auto chosen_dead_letters = dead ? dead->messages : std::vector<MessagePtr>();
   std::ranges::sort(chosen_dead_letters, {}, &Message::id);
   for (const MessagePtr& each : chosen_dead_letters)
-    changes.push_back({.id = each->id,
-                       .message = is_retry() ? std::optional(each->retried(now)) : std::nullopt,
-                       .dead_since = dead->since});
+    changes.push_back(
+        {.id = each->id,
+         .message = is_retry() ? std::optional(each->without_deadline().retried(now)) : std::nullopt,
+         .dead_since = dead->since});
   if (is_retry()) cancel_on_dead_notices(chosen_dead_letters, outbox, changes);
+  // Retrying a schedule's failed runs by its name must not also start an extra run.
+  bool is_found = !changes.empty();
+  if (is_retry() && (!is_found || !choice_.handles.empty())) {
+    if (names_alarm && snapshot.alarm > now) change.alarm = now;
+    is_found = run_waiting_messages(outbox, now, changes) || change.alarm || is_found;
+  }
 
   needs_dead_letters_ = dead ? !can_remove_all(outbox, changes) : must_fetch_dead_letters(snapshot);
-  if (changes.empty()) refusal_ = no_such_message(choice_, is_retry());
+  if (!is_found && names_alarm && snapshot.alarm != WallTime{})
+    refusal_ = {.code = api::Code::conflict,
+                .detail = "the alarm is already due, and is retried automatically if it fails",
+                .remedy = "To fire it again now, set it with Ringside-Alarm: 0s."};
+  else if (!is_found)
+    refusal_ = no_such_message(choice_);
+  else if (is_retry() && !has_room(outbox, changes))
+    refusal_ = no_room_error(1);
   // Retried dead letters must not use up the outbox space that the key needs for new messages.
   if (is_retry() && !chosen_dead_letters.empty() &&
       (due >= limits::outbox_messages / 4 || !has_room(outbox, changes)))
     refusal_ = outbox_full_error(*chosen_dead_letters.front());
-  if (needs_dead_letters_ || refusal_) return std::nullopt;
+  if (needs_dead_letters_ || refusal_ || (changes.empty() && !change.alarm)) return std::nullopt;
   for (MessageChange& each : changes) change.operations.add(std::move(each));
   return change;
+}
+
+// The id of a schedule's earlier run chooses nothing here. Its caller meant to retry that run, and didn't
+// know that it had succeeded. A reminder has no target, and its adapter decides when it runs.
+bool MessageEdit::run_waiting_messages(const OutboxPtr& outbox, WallTime now,
+                                       std::vector<MessageChange>& changes) {
+  bool is_found = false;
+  for (const MessagePtr& each : messages_of(outbox)) {
+    if (each->failures > 0 || each->target.empty() || !choice_.has(*each)) continue;
+    if (each->name != choice_.name && std::ranges::count(choice_.handles, each->handle()) == 0) continue;
+    is_found = true;
+    if (each->due_since() <= now) continue;
+    if (each->repeats())
+      changes.push_back({.message = each->extra_run(keys::delivery_id(now, scope_.key, context_.rng))});
+    else
+      changes.push_back({each->id, each->retried(now)});
+  }
+  return is_found;
 }
 
 // After `outbox_full` a client waits and retries, which is pointless while the path is paused, so that case

@@ -17,7 +17,7 @@ namespace option {
 inline constexpr api::Option name{"name", "Ringside-Name"}, delay{"delay", "Ringside-Delay"},
     every{"every", "Ringside-Every"}, cron{"cron", "Ringside-Cron"}, timeout{"timeout", "Ringside-Timeout"},
     max_attempts{"max_attempts", "Ringside-Max-Attempts"}, on_dead{"on_dead", "Ringside-On-Dead"},
-    queue{"queue", "Ringside-Queue"};
+    queue{"queue", "Ringside-Queue"}, deadline{"deadline", "Ringside-Deadline"};
 }  // namespace option
 
 // A request to send a message.
@@ -64,6 +64,8 @@ class MessageEdit {
   [[nodiscard]] bool must_fetch_dead_letters(const keys::StateSnapshot&) const;
   [[nodiscard]] std::optional<keys::Change> change_for_cancel_or_retry(const keys::StateSnapshot&,
                                                                        const std::optional<DeadMessages>&);
+  // Adds the changes that run the chosen waiting messages now. Returns false if there are no such messages.
+  bool run_waiting_messages(const OutboxPtr&, WallTime now, std::vector<MessageChange>&);
   [[nodiscard]] bool is_retry() const { return verb_ == Verb::retry; }
   [[nodiscard]] api::Problem outbox_full_error(const Message& dead) const;
   void report_result(const worker::RowEdit::End&);

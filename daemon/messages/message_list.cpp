@@ -81,7 +81,7 @@ void MessageList::reply_with_message() {
   query_.run(
       key, [=](store::Store& store) { return read_chosen_message(store, key, *choice); },
       [=, this](const MessagePtr& message) {
-        if (!message) return refuse(no_such_message(*choice, false));
+        if (!message) return refuse(no_such_message(*choice));
         const KeyedMessage found{key, message};
         reply_with_states({&found, 1}, std::bind_front(render_message_with_body, found));
       });

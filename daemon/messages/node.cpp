@@ -43,6 +43,11 @@ store::Answer<void> Node::reload_paused_paths(store::Sql& db, keys::StoreHealth&
   return {};
 }
 
+void Node::on_wrong_clock(std::function<void(std::vector<std::string>)> repair) {
+  const std::lock_guard lock(counts_mutex_);
+  on_wrong_clock_ = std::move(repair);
+}
+
 // A starting member must not deliver to a paused path.
 store::Answer<void> Node::on_open(store::Sql& db, keys::StoreHealth& health) {
   return reload_paused_paths(db, health);
@@ -54,7 +59,10 @@ store::Answer<void> Node::poll(store::Sql* db, keys::ServerId server, const ring
   if (auto read = server == 0 ? reload_paused_paths(*db, health) : store::Answer<void>(); !read) return read;
   const auto counts = db != nullptr ? count_messages(*db, slices, now) : MessageCounts();
   if (!counts) return counts.error();
+  const auto ahead = db != nullptr ? keys_ahead_of_clock(*db, slices, now) : std::vector<std::string>();
+  if (!ahead) return ahead.error();
   const std::lock_guard lock(counts_mutex_);
+  if (!ahead->empty() && on_wrong_clock_) on_wrong_clock_(*ahead);
   counts_[server] = *counts;
   publish_metrics_and_warnings(health);
   return {};

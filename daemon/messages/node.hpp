@@ -29,6 +29,9 @@ class Node final : public worker::FeatureNode, keys::StorePoll {
   // store. Call only on the maintenance thread of server 0.
   [[nodiscard]] store::Answer<void> reload_paused_paths(store::Sql&, keys::StoreHealth&);
 
+  // The function is called on a store thread with the result of keys_ahead_of_clock(), unless that is empty.
+  void on_wrong_clock(std::function<void(std::vector<std::string>)>);
+
   SharedDeliveries deliveries;
   SharedJobSlots job_slots;
   Outboxes outboxes;
@@ -44,6 +47,7 @@ class Node final : public worker::FeatureNode, keys::StorePoll {
   obs::StateMetrics& metrics_;
   std::mutex counts_mutex_;  // also guards the metrics, which allow only one writer at a time
   std::array<MessageCounts, keys::most_servers> counts_{};
+  std::function<void(std::vector<std::string>)> on_wrong_clock_;  // guarded by counts_mutex_
   std::atomic<bool> has_paused_ = false;  // saves taking the lock, since usually nothing is paused
   mutable std::mutex paused_mutex_;       // may be taken while a shard is locked
   PausedPathsPtr paused_ = std::make_shared<const PausedPaths>();

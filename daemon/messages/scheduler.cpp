@@ -105,12 +105,16 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
   const std::int64_t runs = due.message ? due.message->attempts.runs : 0;
   const std::string attempt = runs > 0 ? std::to_string(runs + 1) : std::string(),
                     isolated_retry = due.message ? isolated_retry_header(due) : std::string();
+  const std::string start_by = due.message && due.message->options().deadline
+                                   ? std::to_string(due.message->deadline().time_since_epoch().count())
+                                   : std::string();
   if (due.message) {
     request.delivery = id;
     request.feature_fields = {
         {{attempt_field, attempt},
          {isolated_retry_field, isolated_retry},
          {queue_field, due.queue},
+         {start_by_field, start_by},
          {scheduler_.node_.outboxes.event_producer().field, due.message->options().event}}};
     request.receiver = due.message->receiver;
     request.link = due.message->trace;
@@ -500,6 +504,8 @@ void Scheduler::send_message(Delivery& delivery) {
   if (!options.cron.empty())
     if (const auto next = calendar::next_time(options.cron, delivery.began_at_); !next)
       return give_up(next.error(), "give all members the same tzdata");
+  if (const auto result = result_without_attempt(message, service_.now().wall))
+    return record_attempt_result(delivery, *result);
 
   worker::OwnRequest request{.method = "POST", .target = message.target};
   if (options.timeout != Millis::zero()) request.timeout = options.timeout;
@@ -558,11 +564,14 @@ void Scheduler::record_attempt_result(Delivery& delivery, const OwnResult& resul
       {.awaits_store = false});
 }
 
+FailedAttempt Scheduler::failed_attempt(const Delivery& delivery, const OwnResult& result) const {
+  return {result.outcome,      result.cause,       delivery.began_at_,
+          service_.now().wall, result.retry_after, delivery.due.message->attempts.poison_status};
+}
+
 Message Scheduler::after_attempt(const Delivery& delivery, Message message, const OwnResult& result) {
-  return messages::after_attempt(std::move(message),
-                                 {result.outcome, result.cause, delivery.began_at_, service_.now().wall,
-                                  result.retry_after, delivery.due.message->attempts.poison_status},
-                                 context_.rng, node_.outboxes.event_producer());
+  return messages::after_attempt(std::move(message), failed_attempt(delivery, result), context_.rng,
+                                 node_.outboxes.event_producer());
 }
 
 // Works on the outbox's current version of the message, which may since have been marked as running (an
@@ -573,11 +582,15 @@ void Scheduler::record_failure(Delivery& delivery, const OwnResult& result) {
     const Due& due = delivery.due;
     const auto before = message_in(snapshot, due.key, due.message->id);
     if (!before) return std::nullopt;
+    if (auto dropped = drop_or_move(*before, failed_attempt(delivery, result))) {
+      if (!std::exchange(is_logged, true)) log_.record_drop(due.key, *before, result);
+      return keys::Change{.operations = keys::just(std::move(*dropped))};
+    }
     Message after = after_attempt(delivery, *before, result);
     if (after.is_dead())
       std::tie(after.target, after.body) = std::tie(due.message->target, due.message->body);
     keys::Change change{.operations = keys::just(MessageChange{after.id, after})};
-    if (after.is_dead()) after = after.as_dead_letter();
+    if (after.is_dead()) after = after.without_schedule();
     if (after.is_dead() && !after.options().on_dead.empty())
       add_on_dead_notice(change.operations, outbox_of(snapshot.parts),
                          on_dead_message(due.key, after, context_.rng));

@@ -134,6 +134,7 @@ class Scheduler {
   [[nodiscard]] bool is_inherited(const Due&) const;  // was due before its key moved here
   void send_message(Delivery&);
   void record_attempt_result(Delivery&, const OwnResult&);
+  [[nodiscard]] FailedAttempt failed_attempt(const Delivery&, const OwnResult&) const;
   [[nodiscard]] Message after_attempt(const Delivery&, Message, const OwnResult&);
   void record_failure(Delivery&, const OwnResult&);
   void on_cancelled(const Cancelled&);

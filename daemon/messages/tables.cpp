@@ -4,7 +4,8 @@
 // The `request` column consists of four lines followed by the body. The fields of a line are separated by
 // spaces, and percent-encoded like keys. Most messages have only the first field of each line.
 //
-//   1  the flags `s` (has_sender), `o` (keeps_order) and `d` (is_detached); attempts; timeout; most_runs; cron; on_dead
+//   1  the flags `s` (has_sender), `o` (keeps_order) and `d` (is_detached); attempts; timeout; most_runs; cron; on_dead;
+//      deadline
 //   2  the target
 //   3  the Content-Type
 //   4  the traceparent; tracestate; baggage; event
@@ -35,10 +36,12 @@ const store::TableSchema message_table({
                 {"failures", Type::number},
                 {"failing_since", Type::number},
                 {.name = "cause", .type = Type::text, .constraint = ""},
-                {"queue", Type::sorted_text}},
+                {"queue", Type::sorted_text},
+                {.name = "valid_from", .type = Type::number, .constraint = ""}},
     .primary_key = {"key", "slice", "number"},
     .indexes = {{"ringside_messages_id", "(id)"},
-                {"ringside_messages_failing", "(key, slice, number, due, failures) WHERE failures > 0"}},
+                {"ringside_messages_failing", "(key, slice, number, due, failures) WHERE failures > 0"},
+                {"ringside_messages_valid", "(valid_from) WHERE valid_from > 0"}},
 });
 
 const std::string is_pending_sql = "number < " + std::to_string(first_dead_number),
@@ -59,6 +62,7 @@ std::string request_column(const Message& message) {
     text += " " + to_string(message.attempts) + " " + std::to_string(options.timeout.count()) + " " +
             std::to_string(options.most_runs) + " " + store::key_text(options.cron) + " " +
             store::key_text(options.on_dead);
+  if (options.deadline) text += " " + std::to_string(options.deadline->count());
   text.append("\n").append(message.target).append("\n").append(message.body->type());
   text.append("\n").append(message.trace);
   if (message.own_options)
@@ -88,24 +92,26 @@ KeyedMessage message_from_row(const store::ResultRow& row) {
                   .failures = row.number(9),
                   .failing_since = row.time(10),
                   .cause = store::key_of(row.text(11)),
-                  .number = row.number(2)};
+                  .number = row.number(2),
+                  .valid_from = row.time(13)};
   if (!words.empty()) {
     message.attempts = parse_attempts(take_until(words, ' '));
     const Millis timeout(integer_or(take_until(words, ' '), 0));
     const std::int64_t most_runs = integer_or(take_until(words, ' '), 0);
     message.set_options({take_decoded_word(words), take_decoded_word(words), timeout, most_runs,
-                         take_decoded_word(context), take_decoded_word(context), take_decoded_word(context)});
+                         take_decoded_word(context), take_decoded_word(context), take_decoded_word(context),
+                         words.empty() ? std::nullopt : std::optional(Millis(integer_or(words, 0)))});
   }
   return {store::key_of(row.text(0)), std::make_shared<const Message>(std::move(message))};
 }
 
 void insert_message(const Message& message, store::PartRows& rows) {
   const auto text = [&rows](std::string_view raw) { return rows.keep(store::key_text(raw)); };
-  rows.insert(
-      message_table,
-      {message.number, rows.keep(to_string(message.id)), text(message.name), text(message.receiver),
-       store::Bytes{rows.keep(request_column(message))}, store::millis(message.due), message.every.count(),
-       message.failures, store::millis(message.failing_since), text(message.cause), text(message.queue)});
+  rows.insert(message_table, {message.number, rows.keep(to_string(message.id)), text(message.name),
+                              text(message.receiver), store::Bytes{rows.keep(request_column(message))},
+                              store::millis(message.due), message.every.count(), message.failures,
+                              store::millis(message.failing_since), text(message.cause), text(message.queue),
+                              store::millis(message.is_dead() ? WallTime{} : message.valid_from)});
 }
 
 class MessageTables final : public store::PartTables {
@@ -259,6 +265,18 @@ store::Answer<MessageCounts> count_messages(store::Sql& db, const ring::Slices& 
   return counts;
 }
 
+store::Answer<std::vector<std::string>> keys_ahead_of_clock(store::Sql& db, const ring::Slices& slices,
+                                                            WallTime now) {
+  std::set<std::string> found;
+  auto done =
+      db.select_in(slices,
+                   {"SELECT key FROM ringside_messages",
+                    "valid_from > 0 AND valid_from > $2 LIMIT " + std::to_string(limits::clock_repairs)},
+                   now, [&](const store::ResultRow& row) { found.insert(store::key_of(row.text(0))); });
+  if (!done) return std::move(done).error();
+  return std::vector(found.begin(), found.end());
+}
+
 // In the `paused` column, each pattern is surrounded by spaces.
 store::Answer<PausedPaths> paused_paths(store::Sql& db) {
   PausedPaths paused;
@@ -287,7 +305,7 @@ store::Answer<store::Page<KeyedMessage>> list_messages(store::Sql& db, const Mes
   const bool is_of_key = !scan.key.empty();
   const std::string sql =
       "SELECT key, slice, number, id, name, receiver, substr(request, 1, 4096), due, every, failures, "
-      "failing_since, cause, queue FROM ringside_messages WHERE " +
+      "failing_since, cause, queue, valid_from FROM ringside_messages WHERE " +
       std::string(is_of_key ? "key = $1 AND slice = $2 AND number > $3"
                             : "(key, slice, number) > ($1, $2, $3)") +
       " AND key < $4 " + (scan.only_failed ? "AND failures > 0 " : "") +

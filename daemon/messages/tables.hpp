@@ -58,6 +58,10 @@ struct MessageCounts {
 // With several servers, only the shards of these slices are counted.
 [[nodiscard]] store::Answer<MessageCounts> count_messages(store::Sql&, const ring::Slices&, WallTime now);
 
+// Returns keys that have a message for which Message::is_ahead_of_clock(). Uses an index.
+[[nodiscard]] store::Answer<std::vector<std::string>> keys_ahead_of_clock(store::Sql&, const ring::Slices&,
+                                                                          WallTime now);
+
 // Read and change the paths to which deliveries are paused. Call both only on server 0.
 [[nodiscard]] store::Answer<PausedPaths> paused_paths(store::Sql&);
 [[nodiscard]] store::Answer<void> set_paused(store::Sql&, std::string_view pattern, bool is_paused);

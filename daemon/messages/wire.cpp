@@ -37,6 +37,8 @@ api::Json message_json(const KeyedMessage& keyed, const MessageStates& states) {
   json["queue"] = message.queue;
   if (!message.name.empty()) json["name"] = message.name;
   if (!message.is_dead()) json["due"] = rfc3339(message.due_since());
+  json["scheduled_at"] = rfc3339(message.scheduled_at());
+  if (options.deadline) json["deadline"] = rfc3339(message.deadline());
   if (message.every != Millis::zero()) json["every"] = print_duration(message.every);
   if (!options.cron.empty()) json["cron"] = options.cron;
   if (options.timeout != Millis::zero()) json["timeout"] = print_duration(options.timeout);
@@ -119,10 +121,9 @@ Result<MessageChoice, api::Problem> message_choice(std::string_view name, std::s
   return choice;
 }
 
-api::Problem no_such_message(const MessageChoice& choice, bool must_have_failed) {
+api::Problem no_such_message(const MessageChoice& choice) {
   return {.code = api::Code::not_found,
-          .detail = "the key has no " + std::string(must_have_failed ? "failing or dead-lettered " : "") +
-                    "message " + quote(choice.name),
+          .detail = "the key has no message " + quote(choice.name),
           .remedy =
               "Use the key whose outbox holds the message, which may be the sender. `ringside inspect KEY` "
               "lists both."};

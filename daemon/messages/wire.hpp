@@ -39,7 +39,7 @@ struct MessageQuery {
 // Like read_message_choice(), for a name or list of ids that has already been extracted.
 [[nodiscard]] Result<MessageChoice, api::Problem> message_choice(std::string_view name,
                                                                  std::string_view receiver);
-[[nodiscard]] api::Problem no_such_message(const MessageChoice&, bool must_have_failed);
+[[nodiscard]] api::Problem no_such_message(const MessageChoice&);
 
 [[nodiscard]] std::string render_message_list(const store::Page<KeyedMessage>&, const MessageQuery&,
                                               const MessageStates&);

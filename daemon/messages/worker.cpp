@@ -3,6 +3,7 @@
 #include "daemon/messages/worker.hpp"
 
 #include "daemon/messages/message_edit.hpp"
+#include "daemon/messages/schedule_stage.hpp"
 #include "daemon/messages/stages.hpp"
 #include "daemon/worker/stages/feature_stages.hpp"
 
@@ -16,6 +17,7 @@ Worker::Worker(Node& shared, worker::WorkerSetup setup)
       job_slots_(shared.job_slots, setup.context.batch),
       on_idle_(std::move(setup.on_idle)) {
   if (setup.index == 0) scheduler_.emplace(setup.context, node, deliveries);
+  if (setup.index == 0) clock_repair_.emplace(setup.context, node);
 }
 
 void Worker::choose_stages(worker::FeatureStages& stages) {
@@ -24,6 +26,7 @@ void Worker::choose_stages(worker::FeatureStages& stages) {
   const keys::Turn& turn = stages.turn_stage().turn();
   auto& slot = stages.add<JobSlotStage>(before_turn, turn, stages.turn_stage().timing(), job_slots_);
   stages.add<DeliveryStage>(before_turn, turn, deliveries);  // also at the sender
+  stages.add<ScheduleStage>(in_turn);
   stages.add<IsolatedRetryStage>(in_turn, turn, node, slot);
 }
 

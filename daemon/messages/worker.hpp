@@ -2,6 +2,7 @@
 // them.
 #pragma once
 
+#include "daemon/messages/clock_repair.hpp"
 #include "daemon/messages/node.hpp"
 #include "daemon/messages/scheduler.hpp"
 
@@ -31,6 +32,7 @@ class Worker final : public worker::FeatureWorker {
   WorkerJobSlots job_slots_;
   std::function<void()> on_idle_;
   std::optional<Scheduler> scheduler_;
+  std::optional<ClockRepair> clock_repair_;
 };
 
 [[nodiscard]] inline Node& node_of(const worker::Context& context) {

@@ -156,6 +156,11 @@ constexpr Row metric_catalog[] = {
      &W::messages_delivered, "result", "delivered"},
     another_label(&W::messages_failed, "failed"),
     another_label(&W::messages_dead, "dead"),
+    {"ringside_messages_dropped_total",
+     "Messages dropped because their deadline had passed, and runs of a schedule skipped because the app "
+     "still has no handler for it.",
+     &W::messages_expired, "reason", "deadline"},
+    another_label(&W::messages_skipped, "no_handler"),
     {"ringside_app_reads_total", "Response chunks and frames read from the app.", &W::app_reads},
     {"ringside_app_timeouts_total", "Requests that the app did not respond to in time.", &W::app_timeouts},
     {"ringside_ready",

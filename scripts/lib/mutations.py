@@ -203,7 +203,7 @@ MESSAGE_MUTATIONS = [
     ("a message overtakes one that has failed", "../messages/model/outbox.cpp",
      "(!message->keeps_order || ", "(!message->keeps_order || message->failures > 0 || "),
     ("a dead message is sent", "../messages/model/outbox.cpp", "if (!message.is_dead()) return void(", "if (true) return void("),
-    ("a repeating message drifts", "../messages/model/message.cpp", "const WallTime last = keys::time_of(id),", "const WallTime last = now,"),
+    ("a repeating message drifts", "../messages/model/message.cpp", "const WallTime last = keys::time_of(id);", "const WallTime last = now;"),
     ("every missed time is made up", "../messages/model/message.cpp", "((from - last) / every + 1) * every", "every"),
     ("a name replaces nothing", "../messages/model/outbox.cpp", "added->replaces(*each)", "false"),
     ("a cancel misses the next repetition", "../messages/model/outbox.cpp", "each->has_handle(change.id)", "each->id == change.id"),

@@ -16,6 +16,20 @@ std::int64_t take_next_number(std::string_view& text) {
   return integer_or(take_until(text, ','), 0);
 }
 
+// After the clock is set back, a schedule passes times for which it has already had runs. Their ids must differ,
+// or the receiver would take the new runs for duplicates. This counts in the bits that the id's slice leaves unused.
+keys::RepeatId with_next_generation(keys::RepeatId id) {
+  constexpr std::uint64_t slice_field = 0xffff;
+  static_assert(ring::slice_count <= slice_field / 2);
+  return {(id.high & ~slice_field) | ((id.high + ring::slice_count) & slice_field), id.low};
+}
+
+// How far the clock can be set back without affecting a message that is `wait` away. A smaller step only
+// delays it, whereas planning it again could repeat a run.
+Millis clock_tolerance(Millis wait) {
+  return std::clamp<Millis>(wait, limits::clock_step_min, limits::clock_step_max);
+}
+
 }  // namespace
 
 std::string default_queue(std::string_view target) {
@@ -27,9 +41,10 @@ std::string default_queue(std::string_view target) {
 
 std::string to_string(const Attempts& attempts) {
   std::string text = std::to_string(static_cast<int>(attempts.poison_status));
-  for (const std::int64_t number : {attempts.runs, attempts.crashes, attempts.without_handler.count(),
-                                    attempts.last.time_since_epoch().count(), attempts.closed,
-                                    attempts.waits_since.time_since_epoch().count()})
+  for (const std::int64_t number :
+       {attempts.runs, attempts.crashes, attempts.without_handler.count(),
+        attempts.last.time_since_epoch().count(), attempts.closed,
+        attempts.waits_since.time_since_epoch().count(), std::int64_t{attempts.lacks_handler}})
     text.append(",").append(std::to_string(number));
   return text;
 }
@@ -41,7 +56,8 @@ Attempts parse_attempts(std::string_view text) {
           Millis(take_next_number(text)),
           WallTime(Millis(take_next_number(text))),
           take_next_number(text),
-          WallTime(Millis(take_next_number(text)))};
+          WallTime(Millis(take_next_number(text))),
+          take_next_number(text) != 0};
 }
 
 const MessageOptions& Message::options() const {
@@ -69,21 +85,81 @@ std::size_t Message::bytes() const {
 }
 
 bool Message::replaces(const Message& former) const {
-  return !name.empty() && name == former.name && receiver == former.receiver && !former.is_detached;
+  return !name.empty() && name == former.name && receiver == former.receiver && !is_detached &&
+         !former.is_detached;
 }
 
 bool Message::has_schedule_of(const Message& former) const {
   return replaces(former) && repeats() && every == former.every && options().cron == former.options().cron;
 }
 
-Message Message::as_dead_letter() const {
-  Message dead = *this;
-  dead.is_detached = is_detached || repeats();
-  dead.every = {};
+WallTime Message::deadline() const {
+  return own_options && own_options->deadline ? scheduled_at() + *own_options->deadline : WallTime::max();
+}
+
+bool Message::is_premature(WallTime now) const {
+  if (options().cron.empty()) return false;
+  const Message moved = with_current_zone_rules();
+  return moved.id != id && moved.due > now;
+}
+
+void Message::set_valid_from(WallTime now) {
+  valid_from = now - clock_tolerance(every != Millis::zero() ? every : due - now);
+}
+
+Message Message::without_schedule() const {
+  Message run = *this;
+  run.is_detached = is_detached || repeats();
+  run.every = {};
   MessageOptions rest = options();
   rest.cron.clear();
-  dead.set_options(std::move(rest));
-  return dead;
+  run.set_options(std::move(rest));
+  return run;
+}
+
+Message Message::without_deadline() const {
+  Message copy = *this;
+  MessageOptions rest = options();
+  rest.deadline.reset();
+  copy.set_options(std::move(rest));
+  return copy;
+}
+
+// A run that may have reached the app must keep its id, by which the receiver recognises a duplicate.
+Message Message::with_current_zone_rules() const {
+  if (options().cron.empty() || attempts.runs > 0 || needs_isolated_retry(attempts.poison_status))
+    return *this;
+  const auto time = calendar::nearest_time(options().cron, scheduled_at());
+  if (!time || *time == scheduled_at()) return *this;
+  Message moved = retried(*time);
+  moved.id = keys::with_time(id, *time);
+  moved.valid_from = valid_from;
+  return moved;
+}
+
+// An interval keeps its phase, and what remains of a delayed start.
+Message Message::with_corrected_clock(WallTime now) const {
+  Message corrected = *this;
+  if (repeats() && failures == 0 && attempts.runs == 0) {
+    const auto time = every != Millis::zero()
+                          ? scheduled_at() - ((valid_from + clock_tolerance(every) - now) / every + 1) * every
+                          : calendar::next_time(options().cron, now);
+    if (!time) return corrected;
+    corrected.due = *time;
+    corrected.id = with_next_generation(keys::with_time(id, *time));
+  } else {
+    corrected.due = now;
+    corrected.failing_since = std::min(failing_since, now);
+  }
+  corrected.attempts.waits_since = {};
+  corrected.set_valid_from(now);
+  return corrected;
+}
+
+Message Message::extra_run(keys::RepeatId new_id) const {
+  Message run = without_schedule().without_deadline().retried(keys::time_of(new_id));
+  run.id = new_id;
+  return run;
 }
 
 // The message keeps its id, because an attempt whose response was lost may have taken effect. A suspected
@@ -96,6 +172,7 @@ Message Message::retried(WallTime now) const {
   next.cause.clear();
   next.attempts = {attempts.poison_status};
   next.due = now;
+  next.valid_from = {};
   return next;
 }
 
@@ -107,14 +184,26 @@ std::optional<Message> Message::next_repetition(WallTime now) const {
   // isolated retry.
   const bool is_poisoned = is_dead() && needs_isolated_retry(attempts.poison_status) &&
                            attempts.crashes >= limits::message_crashes;
+  const WallTime planned_at = std::max(now, scheduled_at());
   if (is_poisoned) now += backoff_after_crashes(attempts.crashes);
-  const WallTime last = keys::time_of(id), from = std::max(now, last);
+  // After an outage, a later run may still be within its own deadline.
+  const bool has_expired = is_dead() && cause == deadline_cause;
+  if (has_expired) now -= options().deadline.value_or(Millis());
+  const WallTime last = keys::time_of(id);
+  WallTime from = std::max(now, last);
+  // If new zone rules have moved this run to a later time, it must not be repeated then.
+  if (every == Millis::zero())
+    if (const auto moved = calendar::nearest_time(options().cron, last)) from = std::max(from, *moved);
   const auto time = every != Millis::zero() ? last + ((from - last) / every + 1) * every
                                             : calendar::next_time(options().cron, from);
   Message next = retried(time ? *time : from + limits::timeout_max);
   next.id = keys::with_time(id, next.due);
+  next.set_valid_from(planned_at);
   if (!is_dead()) next.attempts = {};
-  if (is_poisoned) next.attempts.crashes = attempts.crashes;
+  // Without its crashes, a schedule with a short deadline could crash the app forever and never back off.
+  if (is_poisoned || has_expired) next.attempts.crashes = attempts.crashes;
+  next.attempts.lacks_handler = is_dead() && attempts.lacks_handler;
+  if (next.attempts.lacks_handler) next.cause = cause;
   return next;
 }
 

@@ -14,6 +14,7 @@
 namespace ringside::messages {
 
 inline constexpr std::string_view alarm_name = "alarm", notice_prefix = "dead:";
+inline constexpr std::string_view deadline_cause = "deadline_passed";  // a Message::cause
 
 // The queues of messages that ringside makes itself. An app can't choose a name with this prefix, and can't limit them.
 inline constexpr std::string_view own_queue_prefix = "ringside:", alarm_queue = "ringside:alarms",
@@ -33,6 +34,8 @@ struct MessageOptions {
   // that feature's own, except that it begins with two words: the kind of the event and what it has happened
   // to.
   std::string event{};
+  // No attempt starts later than this after Message::scheduled_at(). Negative if it had passed from the start.
+  std::optional<Millis> deadline{};
 
   friend bool operator==(const MessageOptions&, const MessageOptions&) = default;
 };
@@ -61,6 +64,8 @@ struct Attempts {
   WallTime last{};           // when the last failed attempt ended
   std::int64_t closed = 0;   // consecutive attempts that lost their connection
   WallTime waits_since{};    // the original due time, if every attempt since then found the receiver busy
+  // A run of the schedule was dead-lettered because the app had no handler, and no run has found one since.
+  bool lacks_handler = false;
 
   friend bool operator==(const Attempts&, const Attempts&) = default;
 };
@@ -77,7 +82,7 @@ struct Message {
   std::string trace{};       // the W3C traceparent of the span that sent the message; may be empty
   bool has_sender = false;   // the message was sent by a turn of the outbox's key
   bool keeps_order = false;  // waits for earlier ordered messages with the same order_key()
-  bool is_detached = false;  // a dead-lettered repetition, whose schedule has continued without it
+  bool is_detached = false;  // one run of a schedule, which continues without it
   Millis every{};            // the repeat interval; 0: none
   WallTime due{};            // time of the next attempt; the epoch: the message is dead-lettered
   std::int64_t failures = 0;
@@ -85,6 +90,8 @@ struct Message {
   std::string cause{};       // the reason for the last failure
   std::int64_t number = 0;   // the position in the outbox; set by Outbox::with()
   Attempts attempts{};
+  // For schedules and retries: the earliest time that a correct clock can show while `due` is pending.
+  WallTime valid_from{};
   std::shared_ptr<const MessageOptions> own_options{};  // null: all options are unset
 
   [[nodiscard]] const MessageOptions& options() const;
@@ -95,6 +102,9 @@ struct Message {
   [[nodiscard]] std::string_view order_key() const;
   [[nodiscard]] bool is_alarm() const { return id.low == 0; }
   [[nodiscard]] bool is_dead() const { return due == WallTime{}; }
+  // The time that the message, or this run of its schedule, was scheduled for. Retries don't change it.
+  [[nodiscard]] WallTime scheduled_at() const { return keys::time_of(id); }
+  [[nodiscard]] WallTime deadline() const;  // WallTime::max(): it has none
   // When the message first became due, ignoring postponements because its receiver was busy.
   [[nodiscard]] WallTime due_since() const {
     return attempts.waits_since == WallTime{} ? due : attempts.waits_since;
@@ -116,10 +126,22 @@ struct Message {
   // Whether it replaces `former`, and also repeats with the same interval or cron expression.
   [[nodiscard]] bool has_schedule_of(const Message& former) const;
 
+  // Whether the time zone's rules have changed, so that this run of a cron schedule isn't due yet after all.
+  [[nodiscard]] bool is_premature(WallTime now) const;
+  // Whether `due` was computed by a clock that has since been set back.
+  [[nodiscard]] bool is_ahead_of_clock(WallTime now) const { return now < valid_from; }
+  void set_valid_from(WallTime now);  // call when `due` has been computed from this time
+
   // Each of these returns a modified copy that replaces this message.
-  [[nodiscard]] Message as_dead_letter() const;       // the dead letter, with its schedule removed
-  [[nodiscard]] Message retried(WallTime now) const;  // due now, with its failures forgotten
+  [[nodiscard]] Message without_schedule() const;  // only the current run, detached if the message repeats
+  [[nodiscard]] Message without_deadline() const;
+  [[nodiscard]] Message with_corrected_clock(WallTime now) const;  // requires is_ahead_of_clock()
+  [[nodiscard]] Message with_current_zone_rules() const;  // moves a cron run that has yet to be attempted
+  [[nodiscard]] Message retried(WallTime now) const;      // due now, with its failures forgotten
   [[nodiscard]] std::optional<Message> next_repetition(WallTime now) const;  // nullopt: it does not repeat
+
+  // A copy that runs now, in addition to the regular runs of this schedule.
+  [[nodiscard]] Message extra_run(keys::RepeatId new_id) const;
 };
 using MessagePtr = std::shared_ptr<const Message>;
 

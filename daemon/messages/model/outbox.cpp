@@ -84,17 +84,27 @@ void Outbox::append(Message message, WallTime now) {
   messages.push_back(std::make_shared<const Message>(std::move(message)));
 }
 
-// Declaring an existing schedule again only updates its request. The schedule keeps its due time and failure
-// count.
+// Declaring an existing schedule again only updates its request, and checks its stored time. If the schedule
+// has changed or that time is wrong, it starts afresh, but a run that is due or failing stays behind as a
+// message of its own.
 void Outbox::add_or_replace_by_name(Message message, WallTime now) {
   if (message.name.empty()) return append(std::move(message), now);
   for (MessagePtr& former : messages) {
-    if (!message.has_schedule_of(*former)) continue;
-    Message kept = *former;
-    std::tie(kept.target, kept.body, kept.trace, kept.has_sender, kept.own_options) =
-        std::tie(message.target, message.body, message.trace, message.has_sender, message.own_options);
+    if (!message.replaces(*former) || !message.repeats() || !former->repeats()) continue;
+    Message kept = former->with_current_zone_rules();
+    const bool continues = message.has_schedule_of(kept) && !kept.is_ahead_of_clock(now);
+    if (!continues && kept.scheduled_at() > now && kept.failures == 0) break;
+    if (kept.target != message.target) kept.attempts.lacks_handler = false;
+    std::tie(kept.target, kept.queue, kept.body, kept.trace, kept.has_sender, kept.own_options) = std::tie(
+        message.target, message.queue, message.body, message.trace, message.has_sender, message.own_options);
+    if (!continues) {
+      kept = kept.without_schedule();
+      kept.is_detached = true;  // even if the new options have left it without a cron expression
+      kept.valid_from = {};
+      kept.due = std::min(kept.due, now);
+    }
     former = std::make_shared<const Message>(std::move(kept));
-    return;
+    if (continues) return;
   }
   append(std::move(message), now);
   const MessagePtr added = messages.back();
@@ -115,7 +125,7 @@ void Outbox::replace(Message message, keys::RepeatId id, WallTime now, keys::Ver
     messages.erase(at);
   }
   message.number = dead_number(id);
-  record_dead_letter_change({id, std::make_shared<const Message>(message.as_dead_letter()), version});
+  record_dead_letter_change({id, std::make_shared<const Message>(message.without_schedule()), version});
 }
 
 // Returns false if the dead letter has already been removed, which can happen if one turn makes several

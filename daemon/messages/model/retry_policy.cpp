@@ -11,12 +11,16 @@
 namespace ringside::messages {
 namespace {
 
+bool may_have_run(FailedAttempt::Outcome outcome) {
+  return outcome >= FailedAttempt::Outcome::failed;
+}
+
 // `status` is the message's current status in the outbox, which may be an attempt marker. A timeout doesn't
 // clear a suspicion, because the handler may still go on to crash the app.
 PoisonStatus poison_status_after(const FailedAttempt& attempt, PoisonStatus status) {
   using enum FailedAttempt::Outcome;
   using enum PoisonStatus;
-  if (attempt.outcome == busy || attempt.outcome == unavailable)
+  if (!may_have_run(attempt.outcome))
     return attempt.before == none && status == watched ? inherited : attempt.before;
   return attempt.outcome == app_ended ||
                  (attempt.outcome == timed_out && needs_isolated_retry(attempt.before))
@@ -30,7 +34,7 @@ bool is_last_attempt(const Message& message, const FailedAttempt& attempt) {
   const Attempts& attempts = message.attempts;
   if (message.target.empty() || attempt.outcome == unavailable) return false;
   if (attempt.outcome == app_ended) return attempts.crashes >= limits::message_crashes;
-  if (attempt.outcome == refused) return true;
+  if (attempt.outcome == refused || attempt.outcome == expired) return true;
   if (attempt.outcome == no_handler && attempts.without_handler >= limits::message_rollout_time) return true;
   if (const std::int64_t most = message.options().most_runs; most > 0) return attempts.runs >= most;
   return attempt.ended - message.failing_since >= limits::message_retry_time;
@@ -47,17 +51,32 @@ Millis backoff_after_crashes(std::int64_t crashes) {
   return std::chrono::seconds(2 << 2 * std::min<std::int64_t>(crashes - 1, 5));
 }
 
+std::optional<MessageChange> drop_or_move(Message message, const FailedAttempt& attempt) {
+  using enum FailedAttempt::Outcome;
+  const auto outcome = attempt.outcome;
+  message.attempts.poison_status = poison_status_after(attempt, message.attempts.poison_status);
+  if (outcome == premature) return MessageChange{message.id, message.with_current_zone_rules()};
+  const bool is_dropped = outcome == expired
+                              ? message.options().on_dead.empty()
+                              : outcome == no_handler && message.repeats() && message.attempts.lacks_handler;
+  if (!is_dropped) return std::nullopt;
+  message.due = {};
+  message.cause = attempt.cause;
+  return MessageChange{message.handle(), message.next_repetition(attempt.ended)};
+}
+
 Message after_attempt(Message message, const FailedAttempt& attempt, Rng& rng, const EventProducer& events) {
   using enum FailedAttempt::Outcome;
   Attempts& attempts = message.attempts;
   const auto outcome = attempt.outcome;
-  const bool has_run = outcome != busy && outcome != unavailable;
+  const bool has_run = may_have_run(outcome);
   const bool is_crash = outcome == app_ended && attempts.poison_status == PoisonStatus::isolated;
   const bool is_failure = outcome == app_ended ? is_crash : outcome != busy;
 
   attempts.poison_status = poison_status_after(attempt, attempts.poison_status);
   attempts.waits_since = outcome == busy ? message.due_since() : WallTime{};
   if (has_run) attempts.closed = outcome == closed ? attempts.closed + 1 : 0;
+  if (has_run && outcome != no_handler) attempts.lacks_handler = false;
   attempts.runs += has_run;
   attempts.crashes += is_crash;
   if (message.failures > 0) message.failing_since += std::max(attempt.began - message.due, Millis::zero());
@@ -68,6 +87,7 @@ Message after_attempt(Message message, const FailedAttempt& attempt, Rng& rng, c
   }
   if (is_failure && is_last_attempt(message, attempt)) {
     if (outcome != closed || attempt.before == PoisonStatus::cut_off) {
+      attempts.lacks_handler = attempts.lacks_handler || outcome == no_handler;
       message.due = {};
       return message;
     }
@@ -86,7 +106,9 @@ Message after_attempt(Message message, const FailedAttempt& attempt, Rng& rng, c
   const Millis worker_restart_backoff =
       outcome == closed ? backoff_after_crashes(attempts.closed) / 2 : Millis::zero();
   const Millis pause = with_jitter(std::max({backoff, worker_restart_backoff, attempt.retry_after}), rng);
-  message.due = attempt.ended + pause;
+  // Waiting beyond the deadline would only hold up the ordered messages behind this one.
+  message.due = std::min(attempt.ended + pause, std::max(message.deadline(), attempt.ended));
+  message.set_valid_from(attempt.ended);
   if (outcome == no_handler) attempts.without_handler += pause;
   if (!has_run && message.failures > 0) message.failing_since += message.due - attempt.began;
   return message;

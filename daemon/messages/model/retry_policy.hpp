@@ -2,7 +2,7 @@
 // whether to dead-letter it (decisions/0114). Pure.
 #pragma once
 
-#include "daemon/messages/model/message.hpp"
+#include "daemon/messages/model/outbox.hpp"
 
 namespace ringside::messages {
 
@@ -11,6 +11,8 @@ struct FailedAttempt {
     // --- the request didn't reach an app
     busy,         // the receiving key, its app or its member was at capacity
     unavailable,  // the app, its member or the store could not be reached
+    expired,      // the message's deadline has passed
+    premature,    // see Message::is_premature()
     // --- an app may have run the request
     failed,     // another attempt may succeed
     timed_out,  // like `failed`, but the handler may still be running, and crash the app later
@@ -28,6 +30,15 @@ struct FailedAttempt {
   Millis retry_after{};                      // the delay that the app has asked for
   PoisonStatus before = PoisonStatus::none;  // the message's status before this attempt began
 };
+
+// Returns the change to the outbox if the attempt leads to neither a retry nor a dead letter:
+//
+// - A message is dropped at its deadline. One with on_dead isn't, since its sender may have to compensate.
+// - A schedule whose missing handler has already caused a dead letter just skips the run.
+// - A premature run moves to its new time.
+//
+// Otherwise, call after_attempt(). Pass the message as it is currently stored.
+[[nodiscard]] std::optional<MessageChange> drop_or_move(Message, const FailedAttempt&);
 
 // Returns the message either with the time of its next attempt, or as a dead letter. Pass the message as it
 // is currently stored. Alarms and reminders are never dead-lettered.

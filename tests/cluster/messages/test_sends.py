@@ -77,7 +77,7 @@ class Core:
     def test_a_name_replaces_and_cancels_a_message_of_its_own_outbox_only(self):
         key, other, name = self.key(self.b), self.key(), "a/b c%"
         ids = [self.sent(send(self.a, each, b"old", Ringside_Name=name, **LATER)) for each in (key, key, other)]
-        self.assertEqual((self.listed(key, "id"), retry(self.a, key, name).status), (ids[1:2], 404))
+        self.assertEqual((self.listed(key, "id"), retry(self.a, key, ids[0]).status), (ids[1:2], 404))
         self.sent(send(self.a, key, b"new", Ringside_Name=name))
         self.wait_states(key)
         self.assertEqual((self.value(key), self.listed(other, "name")), (b"new", [name]))

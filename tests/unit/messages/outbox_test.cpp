@@ -258,8 +258,9 @@ TEST_CASE("a schedule that is declared again keeps its time and its failures, an
     former = failing_until(former, now + 1s);
     again.set_options({.cron = again.options().cron, .timeout = 5s});
     const OutboxPtr outbox = outbox_of({former, again});
-    REQUIRE(letters(outbox->messages) == "b");
-    const messages::Message &found = *outbox->messages[0], &expected = is_kept ? former : again;
+    // If the schedule has changed, its failing run stays behind.
+    REQUIRE(letters(outbox->messages) == (is_kept || !former.repeats() ? "b" : "bb"));
+    const messages::Message &found = *outbox->messages.back(), &expected = is_kept ? former : again;
     CHECK((found.id == expected.id && found.due == expected.due && found.failures == expected.failures));
     CHECK((found.body == again.body && found.options() == again.options()));
   }

@@ -352,7 +352,7 @@ TEST_CASE("dead messages are found by their handles, or by name and receiver") {
            {{"hourly"}, "c"},
            {{"-", {a.id, foreign.id, b.id}}, "ab"},
            {{"-", {a.id, b.id}, "r"}, "a"},
-           {{"-", {run.as_dead_letter().handle()}}, "c"},
+           {{"-", {run.without_schedule().handle()}}, "c"},
            {{"-", {run.id}}, ""},  // that names the schedule
        }) {
     CAPTURE(choice.name, choice.handles.size(), choice.receiver);
@@ -446,9 +446,10 @@ TEST_CASE("the messages of all servers are summed, and each warning lasts as lon
 }
 
 TEST_CASE("a store gets the tables and indexes of messages, and is refused if it has lost a table") {
-  const test::SchemaChecks schema({&messages::tables()},
-                                  {"ringside_state_next", "ringside_state_sends", "ringside_messages",
-                                   "ringside_messages_id", "ringside_messages_failing"});
+  const test::SchemaChecks schema(
+      {&messages::tables()},
+      {"ringside_state_next", "ringside_state_sends", "ringside_messages", "ringside_messages_id",
+       "ringside_messages_failing", "ringside_messages_valid"});
   schema.check_empty_and_complete();
   schema.check_interrupted();
   schema.check_refused_without("ringside_messages");

@@ -106,6 +106,8 @@ const std::vector<Counter WorkerMetrics::*> worker_counters = {&WorkerMetrics::r
                                                                &WorkerMetrics::messages_delivered,
                                                                &WorkerMetrics::messages_failed,
                                                                &WorkerMetrics::messages_dead,
+                                                               &WorkerMetrics::messages_expired,
+                                                               &WorkerMetrics::messages_skipped,
                                                                &WorkerMetrics::stream_appends,
                                                                &WorkerMetrics::stream_appended_bytes,
                                                                &WorkerMetrics::item_changes,
