@@ -69,7 +69,7 @@ class Core:
             dead, _ = self.send_from(key, receiver, b"1", b"2")
             self.wait_states(key, "dead")
             self.assertEqual(self.listed(key), [{"key": key, "id": dead, "receiver": receiver, "state": "dead", "path": "/in", "queue": "in", "failures": 1,
-                                                 "cause": f"status {status}", "attempts": 1, "died": ANY}])
+                                                 "cause": f"status {status}", "attempts": 1, "scheduled_at": ANY, "died": ANY}])
             self.assertEqual(retry(self.a, key, dead).status, 204)
             self.wait_states(key)
             self.assertEqual((self.value(receiver), retry(self.a, key, dead).status), (b"21", 404))

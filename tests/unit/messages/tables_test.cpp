@@ -226,7 +226,7 @@ TEST_CASE("a scan names a key's queue if all of its messages are in one") {
                                      .column = messages::next_due_column,
                                      .label = messages::only_queue_sql()},
                                     100);
-  REQUIRE(page);
+  REQUIRE(page.has_value());
   std::ranges::sort(page->alarms, {}, &keys::Alarm::key);
   CHECK(page->alarms ==
         std::vector<keys::Alarm>{{"long", now, ""}, {"mixed", now, ""}, {"plain", now, "export:50%"}});
@@ -406,7 +406,7 @@ TEST_CASE("the paused paths are a set that all members see") {
 TEST_CASE("the messages of all servers are summed, and each warning lasts as long as its cause") {
   obs::StateMetrics metrics;
   keys::KeyService service({}, metrics, 1, 1);
-  messages::Node node(service, metrics);
+  messages::Node node(service, metrics, 0);
   std::string warnings;
   keys::StoreHealth health(metrics, [&warnings](const keys::StoreHealth::Report& report) {
     warnings.clear();
