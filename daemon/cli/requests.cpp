@@ -180,7 +180,7 @@ void send_message(const Context& cli) {
                                     {"--timeout", "Ringside-Timeout"},
                                     {"--max-attempts", "Ringside-Max-Attempts"},
                                     {"--queue", "Ringside-Queue"},
-                                    {"--deadline", "Ringside-Deadline"},
+                                    {"--deadline", "Ringside-Job-Deadline"},
                                     {"--on-dead", "Ringside-On-Dead"}})
     if (const auto value = cli.get(flag)) {
       if (std::ranges::any_of(*value,

@@ -14,17 +14,13 @@ using worker::Endpoint;
 using worker::make_call;
 
 constexpr std::string_view only_on_send_error =
-    "Ringside-Delay, Ringside-Every, Ringside-Cron, Ringside-Name, Ringside-Max-Attempts, Ringside-On-Dead "
-    "and Ringside-Queue are only allowed on POST /v1/send/{key}/{path}";
+    "Ringside-Delay, Ringside-Every, Ringside-Cron, Ringside-Name, Ringside-Max-Attempts, Ringside-On-Dead, "
+    "Ringside-Queue and Ringside-Job-Deadline are only allowed on POST /v1/send/{key}/{path}";
 constexpr worker::EndpointField send_fields[] = {
-    {option::delay.header, only_on_send_error},
-    {option::every.header, only_on_send_error},
-    {option::cron.header, only_on_send_error},
-    {option::name.header, only_on_send_error},
-    {option::max_attempts.header, only_on_send_error},
-    {option::on_dead.header, only_on_send_error},
-    {option::queue.header, only_on_send_error},
-    {option::deadline.header, {}},  // apps also receive a header of this name, and may pass it on
+    {option::delay.header, only_on_send_error},        {option::every.header, only_on_send_error},
+    {option::cron.header, only_on_send_error},         {option::name.header, only_on_send_error},
+    {option::max_attempts.header, only_on_send_error}, {option::on_dead.header, only_on_send_error},
+    {option::queue.header, only_on_send_error},        {option::deadline.header, only_on_send_error},
 };
 
 constexpr Endpoint endpoints[] = {

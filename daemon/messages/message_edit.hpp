@@ -17,7 +17,7 @@ namespace option {
 inline constexpr api::Option name{"name", "Ringside-Name"}, delay{"delay", "Ringside-Delay"},
     every{"every", "Ringside-Every"}, cron{"cron", "Ringside-Cron"}, timeout{"timeout", "Ringside-Timeout"},
     max_attempts{"max_attempts", "Ringside-Max-Attempts"}, on_dead{"on_dead", "Ringside-On-Dead"},
-    queue{"queue", "Ringside-Queue"}, deadline{"deadline", "Ringside-Deadline"};
+    queue{"queue", "Ringside-Queue"}, deadline{"deadline", "Ringside-Job-Deadline"};
 }  // namespace option
 
 // A request to send a message.

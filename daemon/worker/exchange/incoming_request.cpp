@@ -142,7 +142,7 @@ void IncomingRequest::filter_feature_fields(const Context& context) {
     if (declared->ignores_empty && field.value.empty()) return true;
     if (endpoint != nullptr && find_field(*endpoint, field.name) != nullptr)
       head.get().fields.push_back(field);
-    else if (!declared->misuse.empty())
+    else
       forbidden_header_error_ = declared->misuse;
     return true;
   });

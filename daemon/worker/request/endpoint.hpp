@@ -22,7 +22,7 @@ class KeyCall;
 // A Ringside-* request header that an endpoint reads. On any other request it is an error.
 struct EndpointField {
   std::string_view name;
-  std::string_view misuse;     // the text of that error; empty: other requests ignore the header
+  std::string_view misuse;     // the text of that error
   bool ignores_empty = false;  // an empty value is the same as no header
 };
 

@@ -24,7 +24,7 @@ type Options map[string]any
 var optionHeaders = map[string]map[string]string{
 	"send": {"name": "Ringside-Name", "delay": "Ringside-Delay", "every": "Ringside-Every", "cron": "Ringside-Cron",
 		"timeout": "Ringside-Timeout", "max_attempts": "Ringside-Max-Attempts", "on_dead": "Ringside-On-Dead",
-		"queue": "Ringside-Queue", "deadline": "Ringside-Deadline"},
+		"queue": "Ringside-Queue", "deadline": "Ringside-Job-Deadline"},
 	"append":     {"ttl": "Stream-TTL", "expires_at": "Stream-Expires-At", "retention": "Ringside-Retention"},
 	"cancel":     {"receiver": "", "if_exists": ""},
 	"broadcast":  {"except": "", "event": ""},

@@ -33,7 +33,7 @@ class Core:
     def test_a_failing_job_is_dropped_at_its_deadline_and_frees_the_jobs_behind_it(self):
         before = dropped((self.a, self.b), "deadline")
         key, receiver = self.key(self.a), self.key(self.b, lambda request: FOR_AN_HOUR if request.body == b"late" else append(request))
-        self.send_from(key, receiver, b"late", Ringside_Deadline="1s")
+        self.send_from(key, receiver, b"late", Ringside_Job_Deadline="1s")
         self.send_from(key, receiver, b"next")
         self.wait_value(receiver, b"next")
         self.wait_states(key)
@@ -69,16 +69,17 @@ class Schedules(Core, SharedMembers):
 
     def test_a_schedule_continues_after_a_run_has_missed_its_deadline(self):
         key = self.key(self.b)
-        self.sent(send(self.a, key, Ringside_Every="3650d", Ringside_Delay="2020-01-01T00:00:00Z", Ringside_Deadline="1h"))
+        self.sent(send(self.a, key, Ringside_Every="3650d", Ringside_Delay="2020-01-01T00:00:00Z", Ringside_Job_Deadline="1h"))
         self.wait(lambda: seconds_of(self.listed(key, "due")[0]) > time.time(), "the next run is planned")
         self.assertEqual((self.bodies(key), self.listed(key, "state")), ([], ["waiting"]))
 
-    def test_a_bad_deadline_is_refused_but_only_by_a_send(self):
+    def test_a_bad_deadline_is_refused_and_the_deadline_of_a_copied_request_is_ignored(self):
         key = self.key()
-        for headers in ({"Ringside_Deadline": "soon"}, {"Ringside_Deadline": "0s"}, {"Ringside_Deadline": "2040-01-01T00:00:00Z", "Ringside_Every": "1h"}):
+        for headers in ({"Ringside_Job_Deadline": "soon"}, {"Ringside_Job_Deadline": "0s"}, {"Ringside_Job_Deadline": "2040-01-01T00:00:00Z", "Ringside_Every": "1h"}):
             answer = send(self.a, key, **headers)
-            self.assertEqual((outcome(answer), b"Ringside-Deadline" in answer.body), ((400, "bad_request"), True))
-        self.assertEqual(self.post(key, Ringside_Deadline="soon").status, 200)
+            self.assertEqual((outcome(answer), b"Ringside-Job-Deadline" in answer.body), ((400, "bad_request"), True))
+        self.sent(send(self.a, key, Ringside_Deadline="2020-01-01T00:00:00Z"))
+        self.wait_value(key, b"m")
 
     def test_a_waiting_job_or_alarm_runs_now(self):
         job = self.sent(send(self.a, key := self.key(self.b), **LATER))
@@ -125,7 +126,7 @@ class Slots(OwnMembers):
         key, receiver, hold = self.key(a), self.key(b), Hold(self)
         self.in_background(call, b, "POST", route(self.key(b, hold)))
         hold.arrived()
-        self.send_from(key, receiver, b"m", Ringside_Deadline="2s")
+        self.send_from(key, receiver, b"m", Ringside_Job_Deadline="2s")
         deadline = time.time() + 2
         self.wait(lambda: time.time() > deadline, "the deadline has passed")
         hold.release()

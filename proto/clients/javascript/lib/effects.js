@@ -18,7 +18,7 @@ const START_MILLISECONDS = 10000;
 const SEND_HEADERS = {
   name: "Ringside-Name", delay: "Ringside-Delay", every: "Ringside-Every", cron: "Ringside-Cron",
   timeout: "Ringside-Timeout", max_attempts: "Ringside-Max-Attempts", on_dead: "Ringside-On-Dead", queue: "Ringside-Queue",
-  deadline: "Ringside-Deadline",
+  deadline: "Ringside-Job-Deadline",
 };
 const STREAM_HEADERS = {ttl: "Stream-TTL", expires_at: "Stream-Expires-At", retention: "Ringside-Retention"};
 // The options that often come from a user or a model, and the values of each that ringside is certain to accept.

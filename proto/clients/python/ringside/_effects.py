@@ -14,7 +14,7 @@ Effect = dict[str, Any]
 
 _HEADERS = {"name": "Ringside-Name", "delay": "Ringside-Delay", "every": "Ringside-Every", "cron": "Ringside-Cron",
             "timeout": "Ringside-Timeout", "max_attempts": "Ringside-Max-Attempts", "on_dead": "Ringside-On-Dead",
-            "queue": "Ringside-Queue", "deadline": "Ringside-Deadline",
+            "queue": "Ringside-Queue", "deadline": "Ringside-Job-Deadline",
             "ttl": "Stream-TTL", "expires_at": "Stream-Expires-At", "retention": "Ringside-Retention"}
 _MILLISECONDS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 _CENTURY = 36_500 * _MILLISECONDS["d"]
