@@ -42,6 +42,14 @@ class Condition {
   virtual void prepare(Table&, Key&, Now) = 0;
 };
 
+// Each kind of traffic has its own places in a key's turn queue, so that a flood of one kind can't get the others
+// refused.
+enum class Traffic : std::uint8_t {
+  request,   // a client's request or an API call
+  delivery,  // a stored request
+  event,     // an event of a connection that ringside holds open for the app
+};
+
 struct Access {
   AccessId id{};
   bool takes_turn = true;  // needs the key's turn; false: runs concurrently (long polls, /v1/state)
@@ -82,6 +90,7 @@ struct Access {
   // When the request reached the cluster. The turn queue is sorted by this time, so a request keeps its
   // position even if it first waited at another member.
   Instant arrived{};
+  Traffic traffic = Traffic::request;
 };
 
 // Whether `transaction_id` is listed in `callers`, which has the format of Access::callers.

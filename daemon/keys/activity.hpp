@@ -22,12 +22,18 @@ namespace ringside::keys {
 struct Settings {
   bool stored = true;             // false: there is no store, so keys have no persistent state
   int concurrency = 1;            // maximum concurrent unshared turns per key; 0: no limit
-  std::size_t queue = 64;         // maximum number of waiting requests per key
+  std::size_t queue = 64;         // maximum number of waiting Traffic::request per key
   std::size_t sharing = 64;       // maximum number of requests that share a turn
   std::size_t memory = 64 << 20;  // bytes per table above which unused rows are evicted
   // The maximum total size of one key's stored responses (state.idempotency_max_per_key). 0 means no limit,
   // so requests never have to wait for the store to list those responses.
   std::int64_t response_bytes = 0;
+
+  // How many accesses of this kind may wait for one key. Each sender of deliveries and events has only a few in
+  // flight for a key, and retries a refused one, so their limit is merely a backstop for very large clusters.
+  [[nodiscard]] std::size_t queue_for(Traffic traffic) const {
+    return traffic == Traffic::request ? queue : std::max<std::size_t>(queue, 1024);
+  }
 };
 
 // The lookup of one waiting request's stored response.

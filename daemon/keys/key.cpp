@@ -79,11 +79,12 @@ Begun Key::begin(Access access, Now now, StateSnapshot& snapshot, KeyContext& co
       !pending.repeat || pending.response || (!needs_lookup && !activity->queue.is_running(pending.repeat));
 
   // Requests that are held back by their condition must not block other requests, least of all those that they
-  // are waiting for. They only count towards the queue limit for further requests with a condition.
-  const auto queued = std::ranges::count_if(activity->queue.waiting, [](const TurnQueue::Waiting& each) {
+  // are waiting for.
+  auto& waiting = activity->queue.waiting;
+  const auto is_in_line = [](const TurnQueue::Waiting& each) {
     return each.takes_turn && !each.is_held_back;
-  });
-  const bool is_next = queued == 0 || context.settings.concurrency == 0;
+  };
+  const bool is_next = std::ranges::none_of(waiting, is_in_line) || context.settings.concurrency == 0;
   if (is_replay_decided && has_row &&
       (!pending.takes_turn ||
        (is_next && activity->queue.count_turns().has_room_for(would_share_turn(pending), pending.is_exclusive,
@@ -92,12 +93,12 @@ Begun Key::begin(Access access, Now now, StateSnapshot& snapshot, KeyContext& co
     start_request(pending, now, snapshot);
     return Begun::runs;
   }
-  const auto queue_length =
-      pending.condition ? std::ranges::count_if(activity->queue.waiting, &Access::takes_turn) : queued;
-  if (pending.takes_turn && std::cmp_greater_equal(queue_length, context.settings.queue))
+  const auto queued = std::ranges::count_if(waiting, [&pending](const TurnQueue::Waiting& each) {
+    return each.takes_turn && each.traffic == pending.traffic;
+  });
+  if (pending.takes_turn && std::cmp_greater_equal(queued, context.settings.queue_for(pending.traffic)))
     return Begun::queue_full;
   if (needs_lookup && pending.read == 0) want_lookup(pending, context);
-  auto& waiting = activity->queue.waiting;
   waiting.insert(std::ranges::upper_bound(waiting, pending.arrived, {}, &Access::arrived),
                  std::move(pending));
   return Begun::waits;

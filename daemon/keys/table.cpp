@@ -129,7 +129,7 @@ void Table::end(std::string_view name, AccessId id, Now now) {
     if (at->second.second == id) return void(watches_.erase(at));
   Key* const key = find(name);
   if (const auto to_release = keys_to_release_.find(key); to_release != keys_to_release_.end())
-    std::erase(to_release->second, id);
+    std::erase_if(to_release->second, [id](const auto& handoff) { return handoff.first == id; });
   if (key == nullptr || !key->activity) return;
   key->end(id, now, context_);
   finish_use(*key);

@@ -235,7 +235,7 @@ class Table {
   KeyList<&Key::residence_hook> resident_;
   std::map<const Key*, AwaitedRelease> awaited_releases_;
   // Keys to release, each with the handoff requests that are waiting for the release.
-  std::map<const Key*, std::vector<AccessId>> keys_to_release_;
+  std::map<const Key*, std::vector<std::pair<AccessId, Traffic>>> keys_to_release_;
   std::vector<ownership::Release> releases_;
   // Maps a key to the arguments of watch().
   std::multimap<std::string, std::pair<IsAwaited, AccessId>, std::less<>> watches_;

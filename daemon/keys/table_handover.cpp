@@ -77,16 +77,18 @@ std::optional<Begun> Table::admit_handoff(std::string_view name, const Access& a
   const bool has_turn = std::ranges::any_of(queue.running, &TurnQueue::Running::takes_turn);
   const bool may_run = access.takes_turn ? queue.find_caller(access.callers) != nullptr : has_turn;
   if (may_run && !access.awaits_release) return std::nullopt;
-  std::vector<AccessId>& handoffs = keys_to_release_.at(key);
-  if (access.takes_turn && handoffs.size() >= context_.settings.queue) return Begun::queue_full;
-  handoffs.push_back(access.id);
+  auto& handoffs = keys_to_release_.at(key);
+  const auto queued = std::ranges::count(handoffs, access.traffic, &std::pair<AccessId, Traffic>::second);
+  if (access.takes_turn && std::cmp_greater_equal(queued, context_.settings.queue_for(access.traffic)))
+    return Begun::queue_full;
+  handoffs.emplace_back(access.id, access.traffic);
   return Begun::waits;
 }
 
 void Table::release_if_unused(const Key& key) {
   const auto at = keys_to_release_.find(&key);
   if (at == keys_to_release_.end() || key.is_in_use()) return;
-  for (const AccessId handoff : at->second) context_.events.emplace_back(Moved{handoff});
+  for (const auto& handoff : at->second) context_.events.emplace_back(Moved{handoff.first});
   keys_to_release_.erase(at);
   if (key.activity)
     for (TurnQueue::Running& run : key.activity->queue.running) run.is_released = true;

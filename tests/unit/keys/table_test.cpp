@@ -185,6 +185,18 @@ TEST_CASE("requests that take no turn do not count towards the queue limit") {
   CHECK(node.begin(3) == Begun::queue_full);
 }
 
+TEST_CASE("each kind of traffic has its own places in the queue") {
+  Node node({.queue = 1});
+  std::uint64_t id = 0;
+  for (const Traffic traffic : {Traffic::delivery, Traffic::event}) {
+    for (int count = 0; count < 1024; ++count)
+      REQUIRE(node.begin(++id, "k", {.traffic = traffic}) == Begun::waits);
+    CHECK(node.begin(++id, "k", {.traffic = traffic}) == Begun::queue_full);
+  }
+  CHECK(node.begin(++id) == Begun::waits);
+  CHECK(node.begin(++id) == Begun::queue_full);
+}
+
 TEST_CASE("a row that was read before a change was stored does not replace the change") {
   Node node;
   REQUIRE(node.begin(1) == Begun::waits);
