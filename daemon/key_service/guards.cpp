@@ -177,6 +177,12 @@ Operations TransactionGuard::take_preconditions() {
   return std::move(transaction_.preconditions);
 }
 
+bool TransactionGuard::fails_for_lack_of_room(bool has_failed) {
+  return is_active() && with_transactions([&](TransactionTable&) {
+           return transaction_.lacks_room && (has_failed || transaction_.unfinished_calls > 0);
+         });
+}
+
 void TransactionGuard::confirm() {
   if (is_active())
     with_transactions([this](TransactionTable&) { transaction_.state = Transaction::State::committed; });
@@ -194,7 +200,7 @@ void TransactionGuard::release() {
   transaction_.preconditions = {};
   transaction_.notes = {};
   transaction_.unfinished_calls = 0;
-  transaction_.keeps_parts = false;
+  transaction_.lacks_room = transaction_.keeps_parts = false;
 }
 
 bool PinGuard::acquire(std::string_view key, ownership::PinUse use,

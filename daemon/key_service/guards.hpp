@@ -121,6 +121,9 @@ class TransactionGuard {
   void open(std::uint64_t transaction_id, std::string_view key, const StateSnapshot&, Transaction::Terms);
   [[nodiscard]] bool is_active() const { return transaction_id_ != 0; }
   void put_first(Operations);  // inserts operations before those that the turn has so far
+  // Whether the turn can't commit, and has been refused a change for lack of room (Transaction::lacks_room).
+  // `has_failed` means that the response or its effects have failed.
+  [[nodiscard]] bool fails_for_lack_of_room(bool has_failed);
   // The next five have no effect unless is_active().
   // seal() returns the change that the app's calls have made so far. Later calls wait for the commit.
   [[nodiscard]] std::optional<Change> seal();

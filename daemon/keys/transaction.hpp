@@ -44,6 +44,8 @@ struct Transaction {
   // The calls that have added only part of a list of changes, because they are still running or have failed.
   // The turn can only commit if there are none.
   int unfinished_calls = 0;
+  // A change was refused because the key has no room for it at present, so the same turn may succeed later.
+  bool lacks_room = false;
   // Stops refresh() from updating the parts. An update applies all of the turn's operations again, so a long list
   // would take quadratic time on a key whose parts keep changing.
   bool keeps_parts = false;

@@ -196,6 +196,8 @@ void MessageEdit::cancel() {
 
 void MessageEdit::report_result(const worker::RowEdit::End& end) {
   message_.body.reset();
+  if (end && refusal_ && refusal_->code == api::Code::outbox_full && scope_.turn != 0)
+    context_.key_service->with_turn(scope_.turn, [](keys::Transaction& turn) { turn.lacks_room = true; });
   if (!end) return on_end_(end.error());
   if (const auto& earlier = row_edit_.earlier())
     sent_id_ = {static_cast<std::uint64_t>(earlier->first), static_cast<std::uint64_t>(earlier->second)};

@@ -25,7 +25,9 @@
 namespace ringside::net {
 namespace {
 
-constexpr int backlog = 1024;
+// The kernel caps this at net.core.somaxconn. When many clients reconnect at once, those beyond the backlog have to
+// retransmit their SYN, which takes seconds.
+constexpr int backlog = 65535;
 
 // Returns the text for an errno, followed by a remedy if there is one.
 std::string explain_errno(int error, std::string_view option) {

@@ -24,6 +24,7 @@ Connection::Attempt attempt_outcome_of(const MessageRequest::Answer& answer) {
     return answer.status == 503                           ? declined
            : answer.status == 502 || answer.status == 504 ? unanswered
                                                           : answered;
+  if (answer.error == outbox_full) return declined;
   constexpr std::array permanent_errors{effect_refused, bad_request, bad_key, reserved_path};
   if (std::ranges::count(permanent_errors, *answer.error) > 0) return answered;
   return answer.error == app_error   ? app_lost
@@ -41,6 +42,15 @@ HeldSocket::HeldSocket(HeldSockets& all, worker::Downstream& client, Handshake h
       client_(&client),
       timer_(context_.timers, [this] { schedule(); }) {}
 
+void HeldSocket::open(std::unique_ptr<PendingOpen> pending) {
+  open_ = std::move(pending);
+  worker_sockets_.opening_bytes_ += open_->bytes();
+  acquire_slot(Clock::now(), worker_sockets_.open_limiter_);
+  if (!is_waiting()) return;
+  if (!worker_sockets_.has_room_to_wait(open_->bytes())) return open_->turn_away(api::Code::overloaded);
+  timer_.at(open_->waits_until);
+}
+
 // --- events
 
 void HeldSocket::accept(const AcceptedSocket& accepted) {
@@ -57,6 +67,11 @@ void HeldSocket::accept(const AcceptedSocket& accepted) {
   if (is_closed) on_closed_by_owner(core_.ending());
   has_paused_input_ = true;  // frames may have come with the handshake
   schedule();
+}
+
+bool HeldSocket::retries_open_after(std::string_view error) {
+  schedule();
+  return open_->schedule_retry(Clock::now(), error);
 }
 
 // The close is not reported to the owner, which would double the cost of each refusal. If the open was
@@ -93,6 +108,9 @@ void HeldSocket::drained() {
 }
 
 void HeldSocket::client_left() {
+  // The owner knows nothing about a socket whose open is still waiting here.
+  if (core_.is_opening() && !open_->is_in_flight())
+    core_.unlisted(Clock::now(), {Cause::vanished, websocket::abnormal_closure});
   client_ = nullptr;
   core_.client_left(Clock::now());
   input_ended();
@@ -158,8 +176,9 @@ bool HeldSocket::advance(Instant now) {
   // The state machine is about to check the client's timeouts, so it needs to know what the client has read.
   if ((!timer_.pending() || now >= timer_.due()) && client_ != nullptr && !core_.is_opening())
     measure_progress(now);
+  if (open_) advance_open(now);
   if (const auto answer = request_ ? request_->answer() : std::nullopt) handle_response(now, *answer);
-  if (!core_.is_sending()) release_slot();
+  if (!core_.is_sending() && !open_) release();
   write_output_to_client(now);
   read_frames();
   if (core_.is_leaving() && !core_.has_messages() && !has_unread_input()) core_.end(HeldSockets::leaving());
@@ -167,7 +186,7 @@ bool HeldSocket::advance(Instant now) {
   for (Step step; (step = core_.poll(now)) != Step::none; carry_out_step(now, step))
     if (step == Step::remove) return false;
 
-  if (!core_.is_sending()) release_slot();
+  if (!core_.is_sending() && !open_) release();
   if (!request_) core_.free_dropped_message();
   if (const Instant wake = core_.wake_at(); wake < (timer_.pending() ? timer_.due() : never)) timer_.at(wake);
   if (client_ != nullptr && input_room() > 0 && std::exchange(has_paused_input_, false)) {
@@ -176,6 +195,27 @@ bool HeldSocket::advance(Instant now) {
   }
   update_memory_gauge();
   return true;
+}
+
+// An open gives up its slot during a backoff, because the other opens of its room may well succeed.
+void HeldSocket::advance_open(Instant now) {
+  if (core_.is_opening() && !open_->is_in_flight()) {
+    const bool is_leaving = !worker_sockets_.accepts_sockets_;
+    if (is_leaving || now >= open_->waits_until) {
+      open_->turn_away(is_leaving ? api::Code::draining : api::Code::overloaded);
+    } else {
+      if (open_->retry_at != never) release();
+      if (now >= open_->retry_at) {
+        open_->retry_at = never;
+        acquire_slot(now, worker_sockets_.open_limiter_);
+      }
+      timer_.at(std::min(open_->retry_at, open_->waits_until));
+    }
+  }
+  if (core_.is_opening()) return;
+  worker_sockets_.opening_bytes_ -= open_->bytes();
+  open_.reset();
+  release();
 }
 
 // After a 3xx or 4xx the owner has already closed the socket, and the close reason arrives as socket output.
@@ -187,8 +227,8 @@ void HeldSocket::handle_response(Instant now, MessageRequest::Answer answer) {
   core_.attempt_ended(now, attempt, context_.rng, answer.retry_after);
   // A message keeps its limiter slot during a short backoff, but gives it up if the wait may be long.
   if (attempt == declined || attempt == unanswered || !core_.takes_frames() ||
-      limiter_ == &worker_sockets_.last_attempt_limiter_)
-    release_slot();
+      has_slot_of(worker_sockets_.last_attempt_limiter_))
+    release();
   if (answer.ttl) set_ttl(now, *answer.ttl);
   if (answer.status == socket_is_gone) return core_.give_up(HeldSockets::unlisted());
   if (attempt != answered || answer.status / 100 == 2) return;
@@ -257,7 +297,9 @@ void HeldSocket::handle_frame(websocket::Received received) {
 void HeldSocket::carry_out_step(Instant now, Connection::Step step) {
   using enum Connection::Step;
   switch (step) {
-    case send_message: return acquire_slot(now);
+    case send_message:
+      return acquire_slot(now, core_.is_last_attempt() ? worker_sockets_.last_attempt_limiter_
+                                                       : worker_sockets_.message_limiter_);
     case ping:
       return send_control(handshake.is_websocket ? websocket::frame(websocket::Opcode::ping, {}) : ":\n");
     case heartbeat: return send_heartbeat(handshake.heartbeat.send);
@@ -279,19 +321,23 @@ void HeldSocket::carry_out_step(Instant now, Connection::Step step) {
   }
 }
 
-// Last attempts run one at a time, so that a message that crashes the app does not also use up the last
-// attempts of other messages.
-void HeldSocket::acquire_slot(Instant now) {
-  MessageLimiter& limiter =
-      core_.is_last_attempt() ? worker_sockets_.last_attempt_limiter_ : worker_sockets_.message_limiter_;
-  if (limiter_ == &limiter) return send_message(now);
-  release_slot();
-  limiter_ = &limiter;
-  limiter.enter(handshake.key, handshake.id.number);
+void HeldSocket::acquire_slot(Instant now, RoomLimiter& limiter) {
+  if (!has_slot_of(limiter)) {
+    release();
+    if (!limiter.acquire(*this, owner(), room_id(handshake.key))) return;
+  }
+  use_slot(now);
 }
 
-void HeldSocket::release_slot() {
-  if (limiter_ != nullptr) std::exchange(limiter_, nullptr)->leave(handshake.key);
+// If the client has just left, advance() is already scheduled, and will release the slot of its open.
+void HeldSocket::use_slot(Instant now) {
+  if (!open_) return send_message(now);
+  if (core_.is_opening()) open_->forward(now, handshake.id);
+}
+
+std::uint64_t HeldSocket::owner() {
+  if (owner_ == 0) owner_ = owner_id(context_, handshake.key);
+  return owner_;
 }
 
 void HeldSocket::send_message(Instant now) {

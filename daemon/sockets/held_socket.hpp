@@ -12,7 +12,8 @@
 #include "daemon/sockets/client_output.hpp"
 #include "daemon/sockets/message_request.hpp"
 #include "daemon/sockets/model/connection.hpp"
-#include "daemon/sockets/model/message_limiter.hpp"
+#include "daemon/sockets/model/room_limiter.hpp"
+#include "daemon/sockets/pending_open.hpp"
 #include "daemon/sockets/wire.hpp"
 #include "daemon/streams/reader.hpp"
 #include "proto/websocket/reader.hpp"
@@ -21,7 +22,8 @@ namespace ringside::sockets {
 
 class HeldSockets;
 
-class HeldSocket {
+// The base class is the slot of the socket's open or message, of which only one is in flight at a time.
+class HeldSocket : RoomLimiter::Claim {
  public:
   struct Handshake {
     SocketId id;
@@ -33,8 +35,12 @@ class HeldSocket {
 
   HeldSocket(HeldSockets&, worker::Downstream& client, Handshake);
 
+  // Forwards the open to the owner as soon as its room has a slot for it.
+  void open(std::unique_ptr<PendingOpen>);
+
   // --- Called by the connection, which makes no further calls after refused() or client_left().
   void accept(const AcceptedSocket&);
+  [[nodiscard]] bool retries_open_after(std::string_view error);  // as Takeover::retries_after()
   void refused();  // the handshake failed, and the client gets a different response
   [[nodiscard]] std::size_t input_room() const;  // how many more bytes input() accepts
   void input(std::string_view);                  // may exceed input_room() only just before client_left()
@@ -97,9 +103,10 @@ class HeldSocket {
   void read_frames();
   void handle_frame(websocket::Received);
   void carry_out_step(Instant now, Connection::Step);
-  // A slot is a MessageLimiter's permission to have one message in flight.
-  void acquire_slot(Instant now);
-  void release_slot();
+  void advance_open(Instant now);
+  void acquire_slot(Instant now, RoomLimiter&);
+  void use_slot(Instant now);           // sends the open or the message that has got a slot
+  [[nodiscard]] std::uint64_t owner();  // the owner_id() of the key
   void send_message(Instant now);
   void write_output_to_client(Instant now);
   void end_connection(Instant now);
@@ -119,7 +126,8 @@ class HeldSocket {
   std::string input_;  // input that has not been parsed yet
   websocket::FrameReader frame_reader_{limits::socket_message_bytes};
   std::unique_ptr<MessageRequest> request_;     // null: none is in flight
-  MessageLimiter* limiter_ = nullptr;           // where the message is queued or holds a slot
+  std::unique_ptr<PendingOpen> open_;           // null once the handshake has ended
+  std::uint64_t owner_ = 0;                     // caches owner(); 0: the key may have moved since
   std::optional<std::string> unanswered_ping_;  // payload of the last unanswered ping
 
   OutputFilter filter_;
@@ -144,6 +152,9 @@ class SocketLink final : public worker::Takeover {
   void drained() override { socket_->drained(); }
   void client_left() override {
     if (socket_ != nullptr) std::exchange(socket_, nullptr)->client_left();
+  }
+  [[nodiscard]] bool retries_after(std::string_view error) override {
+    return socket_ != nullptr && socket_->retries_open_after(error);
   }
   // The client has got another response instead of the socket.
   void declined() override {

@@ -9,6 +9,28 @@
 #include "daemon/worker/request/handshake.hpp"
 
 namespace ringside::sockets {
+namespace {
+
+// Messages may use a half of the worker's forwarding capacity and opens a quarter, which leaves the rest to requests.
+constexpr std::size_t message_share = 2, open_share = 4;
+
+// Returns the limits for one `divisor`th of the capacity. Each owner gets an equal part of it, so that the slots of a
+// healthy owner stay free however many others hang. But in a large cluster a part must still suffice for a busy room.
+RoomLimiter::Limits share_of_forwarding(const worker::Context& context, std::size_t divisor) {
+  constexpr std::size_t most_parts = 16;
+  const auto share_of = [divisor](int limit) {
+    return (static_cast<std::size_t>(limit) + divisor - 1) / divisor;
+  };
+  const auto& config = context.config.forward;
+  const std::size_t total = share_of(config.in_flight),
+                    owners = context.view ? context.view->ring->servers().size() : 0;
+  std::size_t per_owner = std::max<std::size_t>(1, total / std::clamp<std::size_t>(owners, 1, most_parts));
+  const bool forwards = owners != 1 || !context.view->ring->find_address(context.view->address);
+  if (forwards) per_owner = std::min(per_owner, share_of(config.in_flight_per_owner));
+  return {total, per_owner, static_cast<std::size_t>(config.queue_per_key) / 4 + 1};
+}
+
+}  // namespace
 
 HeldSockets::HeldSockets(worker::Context& context, OutputRouter& router, std::size_t worker,
                          std::function<void()> on_progress)
@@ -16,9 +38,8 @@ HeldSockets::HeldSockets(worker::Context& context, OutputRouter& router, std::si
       router_(router),
       worker_index_(worker),
       first_number_(std::uint64_t{worker} << SocketId::worker_shift | 1),
-      // Leave most of the capacity for other requests and for other entry members.
-      message_limiter_(static_cast<std::size_t>(context.config.forward.queue_per_key) / 4 + 1,
-                       static_cast<std::size_t>(context.config.forward.in_flight + 1) / 2),
+      message_limiter_(share_of_forwarding(context, message_share)),
+      open_limiter_(share_of_forwarding(context, open_share)),
       pusher_(context, std::move(on_progress)) {
   router_.connect(worker_index_, [this] { context_.batch.post([this] { dispatch_outputs(); }); });
 }
@@ -61,8 +82,8 @@ Result<HeldSocket*, api::Problem> HeldSockets::add(const http::RequestHead& head
 // completion is delayed briefly and processed in a batch, which is cheaper.
 void HeldSockets::schedule(HeldSocket& socket) {
   scheduled_numbers_.push_back(socket.handshake.id.number);
-  const bool may_wait = socket.request_ && scheduled_numbers_.size() < limits::socket_batch &&
-                        socket.limiter_->has_backlog_for(socket.handshake.key);
+  const bool may_wait =
+      socket.request_ && scheduled_numbers_.size() < limits::socket_batch && socket.has_backlog();
   if (!may_wait) return context_.batch.flush_link(*this);
   if (!batch_timer_.pending()) batch_timer_.after(limits::socket_batch_time);
 }
@@ -75,8 +96,8 @@ void HeldSockets::flush() {
     at->second.is_scheduled_ = false;
     if (!at->second.advance(now)) remove(at->second);
   }
-  for (MessageLimiter* limiter : {&message_limiter_, &last_attempt_limiter_})
-    while (const auto number = limiter->next()) sockets_.at(*number).send_message(now);
+  for (RoomLimiter* limiter : {&message_limiter_, &last_attempt_limiter_, &open_limiter_})
+    while (RoomLimiter::Claim* const next = limiter->next()) static_cast<HeldSocket*>(next)->use_slot(now);
   if (context_.metrics.sockets_bytes.value() > limits::sockets_bytes) enforce_memory_limit();
 }
 
@@ -90,7 +111,7 @@ void HeldSockets::remove(HeldSocket& socket) {
     (context_.metrics.*by_cause[static_cast<std::size_t>(socket.core_.ending().cause)]).add();
   }
   context_.metrics.sockets_bytes.add(-static_cast<std::int64_t>(socket.counted_memory_));
-  socket.release_slot();
+  socket.release();
   sockets_.erase(sockets_.find(socket.handshake.id.number));
 }
 
@@ -124,6 +145,23 @@ bool HeldSockets::has_room_in_flight(std::size_t message_bytes) const {
   constexpr auto quarter = static_cast<std::size_t>(limits::sockets_bytes / 4);
   const std::size_t reserve = quarter / limits::socket_message_bytes * message_bytes;
   return message_bytes <= limits::socket_input_bytes || bytes_in_flight_ + reserve <= 3 * quarter;
+}
+
+// The larger a handshake is, the more room it must leave to others, so huge headers can't keep ordinary clients out.
+bool HeldSockets::has_room_to_wait(std::size_t handshake_bytes) const {
+  constexpr std::size_t reserve_factor = 1024;
+  return std::cmp_less_equal(opening_bytes_ + reserve_factor * handshake_bytes, limits::sockets_bytes / 2);
+}
+
+// Events that are waiting for a hung owner must follow their key when it moves to another member.
+void HeldSockets::follow_ring() {
+  message_limiter_.set_per_owner(share_of_forwarding(context_, message_share).per_owner);
+  open_limiter_.set_per_owner(share_of_forwarding(context_, open_share).per_owner);
+  for (auto& [number, socket] : sockets_) {
+    socket.owner_ = 0;
+    if (socket.is_waiting()) socket.move_to(socket.owner());
+  }
+  if (!sockets_.empty()) context_.batch.flush_link(*this);
 }
 
 std::unique_ptr<MessageRequest> HeldSockets::take_request() {
@@ -246,6 +284,7 @@ void HeldSockets::reconcile(const SocketScanner::Found& listed, Instant read_at)
 // --- draining this member
 
 void HeldSockets::on_view(bool have_members_changed) {
+  if (have_members_changed) follow_ring();
   if (worker_index_ == 0 && have_members_changed) {
     orphan_sweep_.on_membership_change();
     sender_record_sweep_.on_membership_change();
@@ -258,6 +297,8 @@ void HeldSockets::on_view(bool have_members_changed) {
 
 void HeldSockets::begin_to_leave() {
   if (!std::exchange(accepts_sockets_, false) || next_number_ == first_number_) return;
+  for (auto& [number, socket] : sockets_)
+    if (socket.open_) socket.schedule();  // turns away the handshakes that are still waiting
   // The sockets are closed in the first half of the time, and messages that are left are deferred after that.
   const Duration time = context_.view->drain.deadline - net::wall_now();
   const Duration step = limits::socket_leave_step * std::ssize(context_.all_metrics.workers);

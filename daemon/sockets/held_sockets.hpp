@@ -37,6 +37,7 @@ class HeldSockets final : net::Flushable {
   [[nodiscard]] static Connection::End leaving();   // the close for when this member shuts down
   void schedule(HeldSocket&);
   [[nodiscard]] bool has_room_in_flight(std::size_t message_bytes) const;
+  [[nodiscard]] bool has_room_to_wait(std::size_t handshake_bytes) const;
   [[nodiscard]] std::unique_ptr<MessageRequest> take_request();
   void recycle_request(std::unique_ptr<MessageRequest>);  // keeps the object for reuse by take_request()
   // Whether this member is about to exit, and therefore asks the owners to store the remaining messages for
@@ -45,6 +46,7 @@ class HeldSockets final : net::Flushable {
   void report_close(const std::string& key, SocketId, const Connection::End&);
 
   [[nodiscard]] std::optional<api::Problem> validation_error() const;  // why no socket can be added now
+  void follow_ring();
   void dispatch_outputs();
   void deliver_to_sockets(const Output&);
   void queue_loss_report(const std::string& key);
@@ -67,7 +69,12 @@ class HeldSockets final : net::Flushable {
   std::map<std::uint64_t, HeldSocket> sockets_;
   std::vector<std::uint64_t> scheduled_numbers_;
   std::vector<std::unique_ptr<MessageRequest>> spare_requests_;
-  MessageLimiter message_limiter_, last_attempt_limiter_{1, 1};
+  // Opens have a limiter of their own, so that neither they nor messages can crowd out the other.
+  RoomLimiter message_limiter_, open_limiter_;
+  // An owner gets last attempts one at a time, so that a message that crashes its app does not also use up the last
+  // attempts of other messages.
+  RoomLimiter last_attempt_limiter_{{.total = limits::worker_sockets, .per_owner = 1, .per_room = 1}};
+  std::size_t opening_bytes_ = 0;    // memory used by handshakes that haven't ended
   std::size_t bytes_in_flight_ = 0;  // total size of the messages in flight
   Instant memory_checked_at_{};
   std::set<std::string> keys_with_loss_;  // keys whose lost output has not been reported yet

@@ -26,6 +26,10 @@ inline constexpr std::size_t key_sockets = 20'000;  // most sockets plus waiting
 inline constexpr std::size_t worker_sockets = 50'000;
 inline constexpr std::int64_t sockets_bytes = 256 << 20;   // input and output of one worker's sockets
 inline constexpr std::size_t turn_output_bytes = 8 << 20;  // most bytes that one turn sends to sockets
+// Most memory of a key's close events that wait for a retry. Further ones are dead-lettered.
+inline constexpr std::size_t failing_closes_bytes = 512 << 10;
+// A close event that has failed for good is discarded if its key already has this many dead letters.
+inline constexpr std::int64_t key_dead_closes = 1000;
 // Most attempts of a socket message that may end in a crash of the app or its host.
 inline constexpr int socket_crashes = 3;
 inline constexpr int socket_unanswered = 5;             // most attempts that may end in a timeout, 502 or 504
@@ -39,9 +43,11 @@ inline constexpr int socket_last_messages = 100;
 inline constexpr std::size_t socket_awaited_messages = 16;
 // How long new sockets wait for those messages, once the first of them has been handled.
 inline constexpr auto socket_awaited_time = 5s;
+// New sockets don't wait for earlier closes if more than this many are pending, as after a proxy's restart.
+inline constexpr std::size_t socket_awaited_closes = 1000;
 // New sockets stop waiting for a close after this many attempts to deliver it have reached no app.
 inline constexpr int socket_close_failures = 30;
-// Initial and maximum backoff before a socket message or a push is retried.
+// Initial and maximum backoff before a socket event or a push is retried.
 inline constexpr auto socket_pause = 20ms, socket_pause_max = 500ms;
 inline constexpr std::size_t socket_batch = 8;  // In a busy room, replies are sent in batches of this many.
 // Longest wait for such a batch to fill. Also the commit interval of a busy room.
@@ -65,8 +71,7 @@ inline constexpr auto socket_idle_sweep = 10s;  // the same while the store has 
 inline constexpr auto socket_lease_time = 8s;
 // A process also counts as dead this long after gossip has given up on it.
 inline constexpr auto socket_silence_time = 12s;
-// Most socket reports of one kind in flight. Beyond that, each owner may still have an eighth of this number.
-inline constexpr std::size_t socket_reports = 64;
+inline constexpr std::size_t socket_reports = 64;          // most reports of one kind in flight to one owner
 inline constexpr auto output_clock_skew = 250ms;           // tolerated clock skew between two owners
 inline constexpr std::size_t push_bytes = 256 << 10;       // a push ends with the output that reaches this
 inline constexpr std::size_t push_queue_bytes = 64 << 20;  // most output queued for one entry member

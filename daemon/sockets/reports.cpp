@@ -4,67 +4,66 @@
 
 namespace ringside::sockets {
 
+std::uint64_t owner_id(const worker::Context& context, std::string_view key) {
+  return TextHash()(worker::place_of(context, key).member.address);
+}
+
 void SocketReports::add(std::string key, std::string subject, std::string details) {
   if (pending_.size() >= 2 * limits::worker_sockets) return;
-  const auto [at, is_new] = pending_.try_emplace({std::move(key), std::move(subject)}, std::move(details));
-  if (is_new) enqueue(at);
+  const auto [at, is_new] = pending_.try_emplace({std::move(key), std::move(subject)});
+  if (!is_new) return;
+  at->second.name = &at->first;
+  at->second.details = std::move(details);
+  enqueue(at->second);
 }
 
 void SocketReports::drop_waiting() {
-  for (auto& [owner, queue] : owner_queues_)
-    for (const auto report : std::exchange(queue.waiting, {})) pending_.erase(report);
-}
-
-void SocketReports::enqueue(Pending::iterator report) {
-  const std::string owner(worker::place_of(context_, report->first.first).member.address);
-  const auto queue = owner_queues_.try_emplace(owner).first;
-  queue->second.waiting.push_back(report);
-  send_waiting(queue);
-}
-
-// A hung owner could use up all the shared slots, so every owner is also guaranteed a few of its own.
-void SocketReports::send_waiting(OwnerQueues::iterator at) {
-  OwnerQueue& queue = at->second;
-  while (!queue.waiting.empty() &&
-         (calls_.size() < limits::socket_reports || queue.calls < limits::socket_reports / 8)) {
-    send(at, queue.waiting.front());
-    queue.waiting.pop_front();
+  for (auto at = pending_.begin(); at != pending_.end();) {
+    const bool is_waiting = at->second.is_waiting();
+    if (is_waiting) at->second.release();
+    at = is_waiting ? pending_.erase(at) : std::next(at);
   }
-  if (queue.calls == 0) owner_queues_.erase(at);
 }
 
-void SocketReports::send(OwnerQueues::iterator queue, Pending::iterator report) {
-  ++queue->second.calls;
+void SocketReports::enqueue(Report& report) {
+  const std::string& key = report.name->first;
+  if (limiter_.acquire(report, owner_id(context_, key), room_id(key))) send(report);
+}
+
+void SocketReports::send(Report& report) {
   const auto call = calls_.emplace(calls_.end(), context_);
-  const std::string target = std::string(report_path) + "?" + report->first.second + report->second;
-  call->send(
-      {.key = report->first.first, .method = "POST", .target = target, .timeout = limits::push_timeout},
-      [this, queue, call, report](const worker::OwnCall::Answer& answer) {
-        if (answer.status == 204 || answer.status == 400 || repeats_ == Repeats::no)
-          pending_.erase(report);
-        else
-          failed_reports_.push_back(report);
-        if (!failed_reports_.empty() && !retry_timer_.pending()) retry_timer_.after(limits::socket_pause_max);
-        calls_.erase(call);
-        --queue->second.calls;
-        send_waiting(queue);
-      });
+  const std::string target = std::string(report_path) + "?" + report.name->second + report.details;
+  call->send({.key = report.name->first, .method = "POST", .target = target, .timeout = limits::push_timeout},
+             [this, call, &report](const worker::OwnCall::Answer& answer) {
+               report.release();
+               if (answer.status == 204 || answer.status == 400 || repeats_ == Repeats::no)
+                 pending_.erase(pending_.find(*report.name));
+               else
+                 failed_reports_.push_back(&report);
+               if (!failed_reports_.empty() && !retry_timer_.pending())
+                 retry_timer_.after(limits::socket_pause_max);
+               calls_.erase(call);
+               while (RoomLimiter::Claim* const next = limiter_.next()) send(static_cast<Report&>(*next));
+             });
 }
 
 void CloseAnnouncements::add(const std::string& key, SocketId id, Millis timeout) {
-  if (calls_.size() >= limits::socket_reports) return;
+  Announcement& added = announcements_.try_emplace(id.number, context_).first->second;
+  if (!limiter_.acquire(added.slot, owner_id(context_, key), room_id(key))) return withdraw(id.number);
   const std::string target = std::string(report_path) + "?closing=" + to_string(id);
-  worker::OwnCall& call = calls_.try_emplace(id.number, context_).first->second;
-  call.send({.key = key, .method = "POST", .target = target, .timeout = timeout},
-            [this, id](const worker::OwnCall::Answer&) { calls_.erase(id.number); });
+  added.call.send({.key = key, .method = "POST", .target = target, .timeout = timeout},
+                  [this, id](const worker::OwnCall::Answer&) { withdraw(id.number); });
 }
 
 void CloseAnnouncements::withdraw(std::uint64_t socket_number) {
-  if (auto call = calls_.extract(socket_number)) call.mapped().cancel();
+  auto withdrawn = announcements_.extract(socket_number);
+  if (!withdrawn) return;
+  withdrawn.mapped().slot.release();
+  withdrawn.mapped().call.cancel();
 }
 
 void CloseAnnouncements::withdraw_all() {
-  while (!calls_.empty()) withdraw(calls_.begin()->first);
+  while (!announcements_.empty()) withdraw(announcements_.begin()->first);
 }
 
 void SocketScanner::run(SocketId first, SocketId last, OnDone then) {

@@ -9,11 +9,23 @@
 #include <deque>
 #include <map>
 
+#include "daemon/base/text_hash.hpp"
+#include "daemon/sockets/model/room_limiter.hpp"
 #include "daemon/sockets/wire.hpp"
 #include "daemon/worker/state/own_call.hpp"
 #include "daemon/worker/state/store_query.hpp"
 
 namespace ringside::sockets {
+
+// How a RoomLimiter identifies a key, and the member that serves the key now.
+[[nodiscard]] inline std::uint64_t room_id(std::string_view key) {
+  return TextHash()(key);
+}
+[[nodiscard]] std::uint64_t owner_id(const worker::Context&, std::string_view key);
+
+inline constexpr RoomLimiter::Limits report_limits{.total = 4 * limits::socket_reports,
+                                                   .per_owner = limits::socket_reports,
+                                                   .per_room = limits::socket_reports / 2};
 
 // Sends reports to key owners, as calls to report_path. Reports are idempotent.
 class SocketReports {
@@ -29,27 +41,23 @@ class SocketReports {
   [[nodiscard]] bool idle() const { return pending_.empty(); }
 
  private:
-  // Maps a report's key and subject to its details.
-  using Pending = std::map<std::pair<std::string, std::string>, std::string>;
-  // The reports for one owner.
-  struct OwnerQueue {
-    std::deque<Pending::iterator> waiting;
-    std::size_t calls = 0;  // calls in flight; the lane is removed when the last one ends
+  using Name = std::pair<std::string, std::string>;  // the key and the subject
+  struct Report : RoomLimiter::Claim {
+    const Name* name = nullptr;  // points into pending_
+    std::string details;
   };
-  using OwnerQueues = std::map<std::string, OwnerQueue>;  // by the address of the owner
 
-  void enqueue(Pending::iterator);
-  void send_waiting(OwnerQueues::iterator);
-  void send(OwnerQueues::iterator, Pending::iterator);
+  void enqueue(Report&);
+  void send(Report&);
 
   worker::Context& context_;
   const Repeats repeats_;
-  Pending pending_;
-  OwnerQueues owner_queues_;
-  std::deque<Pending::iterator> failed_reports_;
+  std::map<Name, Report> pending_;
+  RoomLimiter limiter_{report_limits};
+  std::deque<Report*> failed_reports_;
   std::list<worker::OwnCall> calls_;
   net::Timer retry_timer_{context_.timers, [this] {
-                            for (const auto report : std::exchange(failed_reports_, {})) enqueue(report);
+                            for (Report* report : std::exchange(failed_reports_, {})) enqueue(*report);
                           }};
 };
 
@@ -60,14 +68,22 @@ class CloseAnnouncements {
  public:
   explicit CloseAnnouncements(worker::Context& context) : context_(context) {}
 
-  // Does nothing if limits::socket_reports announcements are already active.
+  // Does nothing if the room or its owner already has its share of announcements, because a late one is useless.
   void add(const std::string& key, SocketId, Millis timeout);
   void withdraw(std::uint64_t socket_number);  // does nothing if the socket has no announcement
   void withdraw_all();
 
  private:
+  struct Announcement {
+    explicit Announcement(worker::Context& context) : call(context) {}
+
+    RoomLimiter::Claim slot;
+    worker::OwnCall call;
+  };
+
   worker::Context& context_;
-  std::map<std::uint64_t, worker::OwnCall> calls_;  // by SocketId::number
+  RoomLimiter limiter_{report_limits};
+  std::map<std::uint64_t, Announcement> announcements_;  // by SocketId::number
 };
 
 // Reads the keys and ids of a range of sockets from the store, a page at a time.

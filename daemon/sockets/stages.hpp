@@ -127,6 +127,11 @@ class SocketStage final : public worker::Stage {
     if (!forwarding_.routing().local()) return worker::Next::go;
     if (request_.is_delivery())
       return event_.kind == Kind::message ? add_deferred_response_to_turn(response.head) : worker::Next::go;
+    // A handler whose API call has found the outbox full usually fails, but that is not the app's fault.
+    if (turn_.transaction().fails_for_lack_of_room(response.head.status == 429 ||
+                                                   response.head.status >= 500))
+      return answer(
+          {api::Code::outbox_full, "the handler has found the key's outbox full; nothing was stored"});
     // The entry member retries a message after a 429, so the turn must store nothing, as after a 5xx.
     if (event_.kind == Kind::message && response.head.status == 429) response.head.status = 503;
     if (response.head.status >= (event_.kind == Kind::open ? 300 : 500)) return worker::Next::go;
@@ -174,17 +179,12 @@ class SocketStage final : public worker::Stage {
     return {api::Code::state_unconfirmed, "the socket may have been opened, and that response was lost"};
   }
 
-  // Waiting messages count towards the socket limit, because close events are queued in the outbox regardless
-  // of its own limit.
   worker::Next admit_open(const keys::StateSnapshot& snapshot) {
     if (socket_) return answer(lost_open_error());
     if (const auto* callback =
             routes::find_callback(context_.view->callbacks, "POST", request_.http().target))
       return answer({api::Code::reserved_path, callback->refusal()});
-    const SocketRegistryPtr registry = registry_of(snapshot.parts);
-    const messages::OutboxPtr outbox = messages::outbox_of(snapshot.parts);
-    if ((registry ? registry->sockets : 0) + messages_of(outbox).size() < limits::key_sockets)
-      return worker::Next::go;
+    if (!is_full(registry_of(snapshot.parts), messages::outbox_of(snapshot.parts))) return worker::Next::go;
     exchange_.refuse(api::Code::overloaded, context_.metrics.sockets_refused,
                      "the key has " + std::to_string(limits::key_sockets) + " sockets and waiting messages");
     return worker::Next::stop;

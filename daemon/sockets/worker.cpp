@@ -7,7 +7,6 @@
 #include "daemon/sockets/open_event.hpp"
 #include "daemon/sockets/stages.hpp"
 #include "daemon/worker/downstream/client_request.hpp"
-#include "daemon/worker/request/reconnect.hpp"
 #include "daemon/worker/stages/feature_stages.hpp"
 #include "proto/http/origin.hpp"
 
@@ -70,24 +69,16 @@ void Worker::begin_socket(worker::ClientRequest& request, const http::RequestHea
   if (!held_sockets_) validation_error = worker::no_store();  // a reload cannot add a store
   const auto added =
       validation_error ? *validation_error : held_sockets_->add(head, route, request.connection());
+  if (!added && !validation_error) return turn_away(context_, request, head, added.error().code);
   if (!added) {
     context_.metrics.sockets_refused.add();
-    if (validation_error) return request.refuse(*validation_error);
-    const auto kind =
-        worker::asks_for_websocket(head) ? worker::Reconnects::websocket : worker::Reconnects::event_source;
-    return request.turn_away(ask_to_reconnect(head, kind, {503, added.error().code}, context_.rng));
+    return request.refuse(*validation_error);
   }
 
-  const SocketId id = (*added)->handshake.id;
-  if (record != nullptr) record->subject.connection = to_string(id);
-  const std::string event = to_string(SocketEvent{SocketEvent::Kind::open, id});
-  route.feature_field = {event_field, event};
-  route.turn = routes::TurnMode::exclusive;
-  // Time out before a proxy in front of us does, because an EventSource gives up for good after the proxy's
-  // 504.
-  const Millis idle = std::max<Millis>(context_.config.ingress.ping_interval, limits::socket_open_time);
-  if (!rule.timeout && idle < context_.config.forward.timeout) route.timeout = idle;
-  request.forward(open_event_of(head), route, client, std::make_unique<SocketLink>(**added));
+  HeldSocket& socket = **added;
+  if (record != nullptr) record->subject.connection = to_string(socket.handshake.id);
+  request.postpone(std::make_unique<SocketLink>(socket));
+  socket.open(std::make_unique<PendingOpen>(context_, request, head, std::move(route), client));
 }
 
 void Worker::choose_stages(worker::FeatureStages& stages) {

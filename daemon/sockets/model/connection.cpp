@@ -30,6 +30,10 @@ std::size_t memory_of(const Connection::Message& message) {
 
 }  // namespace
 
+Millis short_backoff(int failures) {
+  return std::min<Millis>(limits::socket_pause * (1 << std::min(failures, 8)), limits::socket_pause_max);
+}
+
 // --- the client
 
 // Being far behind is tolerated for a short time, because a large commit briefly puts any client far behind.
@@ -152,8 +156,7 @@ std::optional<Connection::End> Connection::schedule_retry(Instant now, Attempt a
 
   const Millis backoff = attempt == unanswered
                              ? Millis(limits::socket_unanswered_pause) * (1 << (retry.unanswered - 1))
-                             : std::min<Millis>(limits::socket_pause * (1 << std::min(retry.failures++, 8)),
-                                                limits::socket_pause_max);
+                             : short_backoff(retry.failures++);
   retry.due = now + with_jitter(std::max(backoff, retry_after), rng);
   if (attempt != postponed) retry.app_backoff_until = retry.due;
   // A client that has left cannot be asked to resend the message, so the deadline is extended unless the app

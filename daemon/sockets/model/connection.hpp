@@ -28,6 +28,9 @@
 
 namespace ringside::sockets {
 
+// The pause before retrying an event that has found its key or the app busy, after `failures` earlier retries.
+[[nodiscard]] Millis short_backoff(int failures);
+
 class Connection {
  public:
   // Why a socket closes. `vanished`: the client left without a Close frame. `leaving`: this member is
@@ -58,7 +61,7 @@ class Connection {
     app_lost,     // the app received the message, but gave no usable response
     member_lost,  // the owner was lost with the message in flight
     unanswered,   // a timeout, or a 502 or 504 from a proxy in front of the app
-    declined,     // the app asked for a retry with 429 or 503
+    declined,     // the app asked for a retry with 429 or 503, or its effects found the outbox full
     postponed,    // the message has reached no app, for example because its key is busy
   };
   enum class Step : std::uint8_t {

@@ -74,6 +74,11 @@ Registries::Registries(ProcessId self, messages::Outboxes& outboxes, Send send)
 // output doesn't modify the row.
 bool Registries::apply(keys::Draft& draft) const {
   if (draft.commit == nullptr) return true;
+  if (const auto results = draft.operations.of<messages::MessageChange>(); !results.empty()) {
+    const messages::OutboxPtr outbox = messages::outbox_of(draft.parts);
+    if (const auto shed = shed_failed_closes(outbox, results, draft.version); !shed.empty())
+      draft.set(messages::Outbox::with(outbox, shed, draft.now, draft.version));
+  }
   const auto changes = draft.operations.of<SocketChange>();
   SocketRegistryPtr registry = registry_of(draft.before);
   if (changes.empty() && !registry) return true;

@@ -58,6 +58,12 @@ std::optional<SocketId> socket_of_deferred(const messages::Message& message) {
   return event.kind == SocketEvent::Kind::message ? std::optional(event.id) : std::nullopt;
 }
 
+// Whether this is a close event that has reached an app, which has failed to handle it.
+bool is_failed_close(const messages::Message& message) {
+  return message.attempts.runs > 0 && message.own_options && !message.options().event.empty() &&
+         kind_of_socket_event(message.options().event) == SocketEvent::Kind::close;
+}
+
 messages::Message with_state(messages::Message deferred, std::string_view socket_state) {
   messages::MessageOptions options = deferred.options();
   SocketEvent event = parse_socket_event(deferred.options().event);
@@ -197,9 +203,13 @@ bool is_untried_event(const messages::Message& message) {
          (event.kind == SocketEvent::Kind::message && event.number == 1);
 }
 
+bool is_full(const SocketRegistryPtr& registry, const messages::OutboxPtr& outbox) {
+  return (registry ? registry->sockets : 0) + messages::messages_of(outbox).size() >= limits::key_sockets;
+}
+
 EarlierCloses::EarlierCloses(const SocketRegistryPtr& registry, std::vector<SocketId> announced)
     : announced_(std::move(announced)) {
-  if (!registry || registry->closed == 0) return;
+  if (!registry || registry->closed == 0 || registry->closed > limits::socket_awaited_closes) return;
   for (const auto& page : registry->pages)
     for (const SocketPtr& socket : *page)
       if (socket->close) last_in_registry_ = socket->id;
@@ -209,6 +219,7 @@ EarlierCloses::EarlierCloses(const SocketRegistryPtr& registry, std::vector<Sock
 // enough. If a path is paused, its close events are held up, but opens don't wait for them.
 bool EarlierCloses::are_pending(const SocketRegistryPtr& registry, std::span<const SocketId> announced,
                                 const messages::OutboxPtr& outbox, const messages::PausedPaths& paused) {
+  if (registry && registry->closed > limits::socket_awaited_closes) return is_full(registry, outbox);
   if (!announced_.empty()) {
     std::erase_if(announced_, [&](SocketId id) {
       const SocketPtr socket = find_socket(registry, id);
@@ -258,6 +269,53 @@ bool repeats_event(const SocketRegistryPtr& registry, std::span<const SocketChan
     if (socket && socket->handled >= message->number) return true;
     return !(socket && socket->is_open()) && message->state.has_value();
   });
+}
+
+// Closes that have found no handler are shed first, because a retry is least likely to help them, and then the
+// largest. The others may have failed only because of an outage, so a whole room of them is kept as dead letters.
+std::vector<messages::MessageChange> shed_failed_closes(const messages::OutboxPtr& outbox,
+                                                        std::span<const messages::MessageChange> changes,
+                                                        keys::Version version) {
+  std::vector<messages::MessageChange> shed;
+  bool has_failure = false;
+  std::int64_t dead = outbox ? outbox->dead : 0;
+  for (const messages::MessageChange& change : changes) {
+    if (!outbox || !change.id || !change.message || !is_failed_close(*change.message)) continue;
+    has_failure = true;
+    const bool is_new_dead_letter =
+        change.message->is_dead() &&
+        std::ranges::count(outbox->dead_changes, change.id, &messages::Outbox::DeadChange::id) > 0;
+    if (!is_new_dead_letter || dead <= limits::key_dead_closes) continue;
+    shed.push_back({.id = change.id, .dead_since = version});
+    --dead;
+  }
+  if (!has_failure || outbox->bytes <= limits::failing_closes_bytes) return shed;
+
+  std::vector<const messages::Message*> failing;
+  std::size_t bytes = 0;
+  for (const messages::MessagePtr& each : outbox->messages) {
+    if (!is_failed_close(*each)) continue;
+    failing.push_back(each.get());
+    bytes += each->bytes();
+  }
+  const auto has_no_handler = [](const messages::Message* each) {
+    return each->attempts.without_handler > Millis::zero();
+  };
+  while (bytes > limits::failing_closes_bytes) {
+    const auto worst = std::ranges::max_element(failing, {}, [&](const messages::Message* each) {
+      return std::pair(has_no_handler(each), each->bytes());
+    });
+    bytes -= (*worst)->bytes();
+    if (dead < (has_no_handler(*worst) ? limits::key_dead_closes : std::int64_t{limits::key_sockets})) {
+      shed.push_back({(*worst)->id, **worst});
+      shed.back().message->due = {};
+      ++dead;
+    } else {
+      shed.push_back({.id = (*worst)->handle()});
+    }
+    failing.erase(worst);
+  }
+  return shed;
 }
 
 void SocketRegistryEdit::apply(std::span<const SocketChange> changes, bool erases) {

@@ -91,9 +91,16 @@ struct SocketEvent {
 // reached an app yet. Socket opens wait for these events.
 [[nodiscard]] bool is_untried_event(const messages::Message&);
 
+// Whether the key has reached limits::key_sockets. Waiting messages count too, because close events are queued in the
+// outbox regardless of its own limit.
+[[nodiscard]] bool is_full(const SocketRegistryPtr&, const messages::OutboxPtr&);
+
 // The close events that had reached a key by the time a socket open was next in line. The open waits until
 // each of them has had a delivery attempt, so that the app sees a client leave before it sees the same client
 // return. Later close events don't count, because they could starve the open.
+//
+// After a mass disconnect, the returning clients would time out behind their own closes. So they only wait while the
+// key is full, which still makes the closes keep pace with the opens.
 //
 // `announced` lists the sockets whose entry members have said that a close will follow their last few
 // messages.
@@ -172,6 +179,12 @@ using SocketChange = std::variant<OpenSocket, HandleMessage, DeferMessage, SendT
 // Whether the changes must be refused, either because another run of the same open or message has already
 // changed the row, or because they set the state of a socket that has closed in the meantime.
 [[nodiscard]] bool repeats_event(const SocketRegistryPtr&, std::span<const SocketChange>);
+
+// Close events are exempt from the limits of an outbox, and any client that can open a socket can cause one, so those
+// that fail need a bound of their own. Given a commit's changes and the resulting outbox, returns the further changes
+// that enforce limits::failing_closes_bytes and limits::key_dead_closes.
+[[nodiscard]] std::vector<messages::MessageChange> shed_failed_closes(
+    const messages::OutboxPtr&, std::span<const messages::MessageChange>, keys::Version);
 
 // Applies the socket changes of one commit, and collects the resulting registry, messages and output.
 struct SocketRegistryEdit {

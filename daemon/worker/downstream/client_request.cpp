@@ -76,10 +76,21 @@ void ClientRequest::add_key_to_access_record(const Route& route) {
   access_record_->subject.key = {route.key, context_.routes.back().may_be_secret(route.key, route.matched)};
 }
 
-void ClientRequest::forward(const http::RequestHead& head, const Route& route, const Client& client,
-                            std::unique_ptr<Takeover> pending) {
+void ClientRequest::postpone(std::unique_ptr<Takeover> pending) {
   takeover_ = std::move(pending);
+  set_postponed(true);
+}
+
+void ClientRequest::forward(const http::RequestHead& head, const Route& route, const Client& client) {
+  set_postponed(false);
+  kind_ = Kind::exchange;
   exchange_->start_from_client(head, route, client, true);
+}
+
+void ClientRequest::set_postponed(bool is_postponed) {
+  if (is_postponed == (kind_ == Kind::postponed)) return;
+  kind_ = is_postponed ? Kind::postponed : Kind::none;
+  is_postponed ? ++context_.postponed_requests : --context_.postponed_requests;
 }
 
 void ClientRequest::begin_adapter(const http::RequestHead& head, const Client& client, bool end) {
@@ -363,6 +374,14 @@ void ClientRequest::hand_over(const BeginTakeover& begin) {
 // because clients built on fetch() treat a clean end as final. The abort is delayed so that a proxy can pass
 // the response on first, rather than report the abort as its own 502.
 void ClientRequest::turn_away(api::Response&& response) {
+  if (takeover_) {
+    const auto error = std::ranges::find_if(response.headers,
+                                            [](const auto& each) { return each.first == "Ringside-Error"; });
+    if (takeover_->retries_after(error == response.headers.end() ? "" : std::string_view(error->second)))
+      return set_postponed(true);
+    takeover_->declined();
+  }
+  set_postponed(false);
   kind_ = Kind::refusal;
   timer_.after(with_jitter(limits::reconnect_time, context_.rng));
   if (response.status == 101) {
@@ -440,6 +459,7 @@ bool ClientRequest::client_ended() {
     case Kind::search:
     case Kind::api:
     case Kind::scatter:
+    case Kind::postponed:
     case Kind::refusal:
     case Kind::watch: return false;  // for a watch, a half-close means that the client wants no more updates
   }
@@ -463,6 +483,7 @@ void ClientRequest::leave_exchange() {
   if (kind_ == Kind::adapter) adapter_->cancel();
   exchange_.leave();
   leave_takeover();
+  set_postponed(false);
   if (is_taken_over()) kind_ = Kind::none;
 }
 

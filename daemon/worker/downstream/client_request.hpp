@@ -89,7 +89,10 @@ class BodyKeySearch : public SearchHook {
 class ClientRequest {
  public:
   ClientRequest(Context&, Downstream& connection);
-  ~ClientRequest() { leave_takeover(); }
+  ~ClientRequest() {
+    set_postponed(false);
+    leave_takeover();
+  }
 
   // --- from the connection
   // Begins the next request. `end` means that it has no body. The head's strings may be freed after the call.
@@ -130,9 +133,11 @@ class ClientRequest {
 
   // --- for FeatureWorker::intercept()
   void refuse(const api::Problem&);
-  // Starts the exchange for a request without a body, in place of the client's. `pending` takes over once a
-  // stage calls Downstream::hand_over().
-  void forward(const http::RequestHead&, const Route&, const Client&, std::unique_ptr<Takeover> pending);
+  // Makes a request without a body wait for a call of forward() or turn_away(). `pending` is told if the client
+  // leaves meanwhile, and takes over once a stage calls Downstream::hand_over().
+  void postpone(std::unique_ptr<Takeover> pending);
+  // Starts an exchange in place of the client's postponed request.
+  void forward(const http::RequestHead&, const Route&, const Client&);
   [[nodiscard]] Downstream& connection() const { return connection_; }
   [[nodiscard]] AccessRecord* access_record() const { return access_record_.get(); }  // null: not logged
 
@@ -167,18 +172,21 @@ class ClientRequest {
 
  private:
   enum class Kind : unsigned char {
-    none,      // no request, or its response is complete
-    search,    // a request for an app, whose body is being read to find the key
-    exchange,  // a request for an app
-    api,       // an API request whose body is being collected
-    command,   // an API request that the control thread is executing
-    watch,     // an API long poll or event stream
-    scatter,   // an API request that fans out to many apps
-    adapter,   // a request for the adapter's API
-    takeover,  // a feature is responding
-    refusal,   // a WebSocket or an EventSource that is being asked to reconnect
+    none,       // no request, or its response is complete
+    search,     // a request for an app, whose body is being read to find the key
+    exchange,   // a request for an app
+    api,        // an API request whose body is being collected
+    command,    // an API request that the control thread is executing
+    watch,      // an API long poll or event stream
+    scatter,    // an API request that fans out to many apps
+    adapter,    // a request for the adapter's API
+    postponed,  // a request that a feature will forward later
+    takeover,   // a feature is responding
+    refusal,    // a WebSocket or an EventSource that is being asked to reconnect
   };
 
+  // Enters Kind::postponed, or leaves it for Kind::none, and keeps Context::postponed_requests up to date.
+  void set_postponed(bool);
   void begin_key_search(const http::RequestHead&, const Client&);
   void buffer_and_search(std::string_view data);
   void end_key_search(const http::Trailers&);

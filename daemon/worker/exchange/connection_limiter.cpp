@@ -47,9 +47,11 @@ std::size_t ConnectionLimiter::limit(Listener listener) const {
                                                            : limits::descriptors_percent_telemetry);
   // Sockets that ringside holds have their own limits and need no connection to the app, so they count for
   // less here. That lets them reach descriptors_percent_long_lived even if they are spread unevenly over the
-  // workers.
+  // workers. The same goes for handshakes that are waiting to become such sockets.
   const auto held_sockets =
-      listener == Listener::ingress ? static_cast<std::size_t>(context_.metrics.sockets_open.value()) : 0;
+      listener == Listener::ingress
+          ? static_cast<std::size_t>(context_.metrics.sockets_open.value()) + context_.postponed_requests
+          : 0;
   return std::min(context_.client_limits.connections + held_sockets,
                   process_limit / context_.all_metrics.workers.size() + 1 + held_sockets * 2 / 5);
 }

@@ -266,6 +266,7 @@ struct Context : Components, Credentials, LogThrottles, Scratch, RingState {
   std::string_view self_address;        // this node's address in the ring, as of `view`
   std::set<std::string> own_addresses;  // this node's past and present addresses; string_views point here
   int long_lived_in_flight = 0;  // long-lived requests counted as in flight because the stream limit is full
+  std::size_t postponed_requests = 0;  // client requests that wait in ClientRequest::postpone()
   // How many requests at the app must finish before their key can move to another member
   // (OwnRequest::completes_move).
   int key_move_requests_at_app = 0;

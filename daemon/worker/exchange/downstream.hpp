@@ -48,7 +48,10 @@ class Takeover {
 
   virtual void drained() = 0;      // the connection has room for more of the response
   virtual void client_left() = 0;  // make no further calls to the Downstream. May be called more than once
-  virtual void declined() {}       // the client has got another response instead (ClientRequest::forward())
+  virtual void declined() {}       // the client has got another response instead (ClientRequest::postpone())
+  // Called when the forwarded request has failed with this transient error, which is empty if it came from the app.
+  // Returns true to postpone the request again, instead of asking the client to reconnect.
+  [[nodiscard]] virtual bool retries_after(std::string_view /*error*/) { return false; }
   // Aborts the response if it is among those that the Cut selects, for example when a drain times out.
   virtual void cut(Cut) {}
 
@@ -59,7 +62,7 @@ class Takeover {
   virtual void client_reset() {}  // input that arrived before the reset still follows
 };
 
-// Begins a Takeover. The argument is null, or holds the object that was given to ClientRequest::forward().
+// Begins a Takeover. The argument is null, or holds the object that was given to ClientRequest::postpone().
 // The function must leave an object there.
 using BeginTakeover = std::function<void(std::unique_ptr<Takeover>&)>;
 

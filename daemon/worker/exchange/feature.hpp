@@ -143,7 +143,7 @@ class FeatureWorker {
   // --- requests
 
   // Called when a client's request has matched a route of listen.ingress. Returns true if the feature has
-  // handled it, by calling the ClientRequest's refuse(), turn_away() or forward(). `end` means that it has no
+  // handled it, by calling the ClientRequest's refuse(), turn_away() or postpone(). `end` means that it has no
   // body.
   [[nodiscard]] virtual bool intercept(ClientRequest&, const http::RequestHead&, const Route&, const Client&,
                                        bool /*end*/) {

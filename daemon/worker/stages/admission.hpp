@@ -135,8 +135,10 @@ class AdmissionStage final : public Stage, RingWaiter {
     if (is_poll && is_long_poll) count_as(Category::waiting_poll);
     if (is_long_poll && !is_poll && !admit_long_lived()) return false;
     if (category_ != Category::nothing) return true;
-    if (context_.metrics.in_flight.value() >= context_.config.forward.in_flight &&
-        !request_.calls(&Endpoint::is_continuation))
+    // The member that holds a connection already limits its events, so they may go beyond the limit. Otherwise a
+    // flood of requests would get them refused.
+    const std::int64_t limit = std::int64_t{context_.config.forward.in_flight} * (request_.event ? 2 : 1);
+    if (context_.metrics.in_flight.value() >= limit && !request_.calls(&Endpoint::is_continuation))
       return false;
     count_as(Category::in_flight);
     return true;

@@ -314,6 +314,8 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     keys::StateSnapshot snapshot;
     keys::Access access = turn_.ask(turn_request, metadata.callers);
     affinity_.add_placement_to(access);
+    if (request_.is_delivery() || request_.event)
+      access.traffic = request_.is_delivery() ? keys::Traffic::delivery : keys::Traffic::event;
     if (make_condition_) access.condition = make_condition_();
     is_handoff_ = access.is_handoff;
     switch (guard_.acquire(request_.key, std::move(access), false, snapshot)) {
@@ -501,12 +503,18 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
                                    "turn: none do not have one"));
     if (!effects_) effects_ = std::make_unique<TurnEffects>(context_, request_);
     const TurnEffects::Target target{turn_.request().transaction_id, request_.key, request_.is_delivery()};
-    effects_->apply(
-        target, head.fields, trailers, [this, replayable](const std::optional<api::Problem>& refusal) {
-          refusal ? answer(refuse_effects(exchange_, refusal->detail)) : commit_response(replayable, false);
-          if (exchange_.active() && !pending_)
-            resume_timer_.after({});  // the app may have been paused meanwhile
-        });
+    effects_->apply(target, head.fields, trailers,
+                    [this, replayable](const std::optional<api::Problem>& refusal) {
+                      if (!refusal)
+                        commit_response(replayable, false);
+                      else if (refusal->code == api::Code::outbox_full && request_.event &&
+                               !request_.is_delivery() && transaction_.fails_for_lack_of_room(true))
+                        answer(*refusal);  // the member that holds the connection retries the event
+                      else
+                        answer(refuse_effects(exchange_, refusal->detail));
+                      if (exchange_.active() && !pending_)
+                        resume_timer_.after({});  // the app may have been paused meanwhile
+                    });
     return Next::stop;
   }
 

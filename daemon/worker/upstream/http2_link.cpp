@@ -494,8 +494,9 @@ void PeerLinks::start(HttpExchange& exchange, std::string_view address, bool end
     if (link != nullptr) link->retire();
     link = &open_link(std::string(address));
   }
+  // Events have a limit of their own for each owner, at which they wait instead of failing.
   const bool at_limit = link->unanswered_streams() >= context_.config.forward.in_flight_per_owner &&
-                        !exchange.request().calls(&Endpoint::is_continuation);
+                        !exchange.request().event && !exchange.request().calls(&Endpoint::is_continuation);
   full = at_limit && !link->probe_if_silent();
   if (!at_limit) link->start(exchange, end);
 }

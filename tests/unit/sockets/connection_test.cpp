@@ -2,8 +2,6 @@
 
 #include <catch2/catch.hpp>
 
-#include "daemon/sockets/model/message_limiter.hpp"
-
 namespace ringside::connection_test {
 
 using namespace std::chrono_literals;
@@ -223,38 +221,6 @@ TEST_CASE("a socket that expires is closed although its message still waits") {
   CHECK(socket.next() == none);
   CHECK(socket.next() == close_client);
   CHECK((socket.elapsed() == 10s && socket.ending().code == 1012));
-}
-
-std::string admitted(sockets::MessageLimiter& limiter) {
-  std::string all;
-  while (const auto socket = limiter.next()) all += std::to_string(*socket);
-  return all;
-}
-
-TEST_CASE("the messages of a large room wait in order, and leave places to other rooms") {
-  sockets::MessageLimiter limiter(2, 3);
-  std::uint64_t socket = 0;
-  for (const char* key : {"large", "large", "large", "large", "a", "b"}) limiter.enter(key, ++socket);
-  CHECK(admitted(limiter) == "125");
-  limiter.leave("large");
-  limiter.enter("large", 1);
-  CHECK(admitted(limiter) == "6");
-  limiter.leave("large");
-  limiter.leave("a");
-  CHECK(admitted(limiter) == "34");
-}
-
-TEST_CASE("slow rooms leave a place for the first message of another") {
-  sockets::MessageLimiter limiter(4, 6);
-  std::uint64_t socket = 0;
-  for (const char* key : {"a", "a", "a", "a", "b", "b", "b", "c"}) limiter.enter(key, ++socket);
-  CHECK(admitted(limiter) == "123458");
-  limiter.leave("a");
-  limiter.enter("b", 9);
-  CHECK(admitted(limiter) == "6");
-  limiter.leave("a");
-  limiter.leave("b");
-  CHECK(admitted(limiter) == "79");
 }
 
 }  // namespace ringside::connection_test

@@ -1,6 +1,7 @@
 // The sockets of a key, and the way of their output to an entry.
 #include "daemon/keys/transaction.hpp"
 #include "daemon/messages/model/retry_policy.hpp"
+#include "daemon/sockets/limits.hpp"
 #include "daemon/sockets/model/output_queue.hpp"
 #include "daemon/sockets/model/process_watch.hpp"
 #include "daemon/sockets/model/registries.hpp"
@@ -161,6 +162,42 @@ TEST_CASE("the closes of a large room pass through a short outbox") {
   CHECK(closed.size() == 500);
 }
 
+// Opens and closes a socket with a long path, and records a failed attempt of its close event.
+void fail_close(Room& room, std::uint64_t number, const std::function<void(Message&)>& record) {
+  const SocketId id{gateway, number};
+  room.commit({.operations = socket_ops(
+                   {OpenSocket{std::make_shared<const Socket>(Socket{id, "entry", std::string(2000, '/')})},
+                    SendToSocket{id, {Payload::Kind::close, Value::make({}), 1000}}})});
+  room.write(room.take());
+  Message failed = *room.stored_outbox()->messages.back();
+  failed.failures = failed.attempts.runs = 1;
+  record(failed);
+  room.commit({.operations = message_ops({{failed.id, failed}})});
+  room.write(room.take());
+}
+
+TEST_CASE("failing closes are dead-lettered and then discarded, starting with those that have no handler") {
+  Room room;
+  fail_close(room, 2, [](Message&) {});
+  const MessagePtr transient = room.stored_outbox()->messages.front();
+  const bool is_refused = GENERATE(false, true);
+  for (std::uint64_t number = 3; number < 1400; ++number)
+    fail_close(room, number, [is_refused](Message& close) {
+      if (is_refused) close.due = {};
+      close.attempts.without_handler = Millis(1);
+    });
+  CHECK(room.stored_outbox()->bytes <= limits::failing_closes_bytes);
+  CHECK(room.stored_outbox()->dead == limits::key_dead_closes);
+  CHECK(room.stored_outbox()->messages.front() == transient);
+}
+
+TEST_CASE("no close of a large room is discarded during an outage") {
+  Room room;
+  for (std::uint64_t number = 2; number < 1402; ++number) fail_close(room, number, [](Message&) {});
+  CHECK(room.stored_outbox()->bytes <= limits::failing_closes_bytes);
+  CHECK(room.stored_outbox()->undelivered() == 1400);
+}
+
 TEST_CASE("an open lets earlier closes go first, and neither blocks them nor waits for later ones") {
   Room room;
   const Payload close{Payload::Kind::close, Value::make({}), 1000};
@@ -194,6 +231,16 @@ TEST_CASE("an open waits for the closes that have not entered the outbox yet, un
   for (; room.events().find("1001 runs") == std::string::npos; room.write(room.take()), ++closes)
     room.commit({.delivered = room.stored_outbox()->messages.front()->id});
   CHECK(closes == 100);
+}
+
+TEST_CASE("after a mass disconnect, an open only waits for closes while its key is full") {
+  const std::size_t count = GENERATE(limits::key_sockets - 1, limits::key_sockets);
+  std::vector<SocketPtr> closed;
+  for (std::uint64_t number = 1; number <= count; ++number)
+    closed.push_back(std::make_shared<const Socket>(
+        Socket{.id = {gateway, number}, .close = Payload{Payload::Kind::close}}));
+  const SocketRegistryPtr registry = SocketRegistry::make(closed);
+  CHECK(EarlierCloses(registry, {}).are_pending(registry, {}, nullptr, {}) == (count == limits::key_sockets));
 }
 
 TEST_CASE("an open waits for an announced close until it is delivered or withdrawn") {
