@@ -107,7 +107,7 @@ STATE_MUTATIONS = [
     ("requests see a value that has expired", "key.cpp", "row.value_at(now.wall),", "row.value,"),
     ("one request too many runs", "activity.cpp", "std::cmp_less(alone,", "std::cmp_less_equal(alone,"),
     ("a write runs beside reads", "activity.cpp", "return shared == 0 && ", "return "),
-    ("reads overtake a waiting write", "key.cpp", "is_next = queued == 0 ||", "is_next = queued == 0 || pending.may_share ||"),
+    ("reads overtake a waiting write", "key.cpp", "is_next = std::ranges::none_of(", "is_next = pending.may_share || std::ranges::none_of("),
     ("a call overwrites the change of another read", "activity.cpp", "if (!change.value) return false;", "return false;"),
     ("ids count after another member's change", "key.cpp", "responses = std::make_unique<ResponseIds>(found.version);", ""),
     ("a listing counts for any version", "response_ids.cpp", "since != since_ ||", "(since != since_ && false) ||"),
@@ -187,7 +187,7 @@ HANDOVER_MUTATIONS = [
     ("a key is released before its change is stored", "key.cpp", "return is_storing ||", "return (is_storing && false) ||"),
     ("a guest without a turn waits for the release", "table_handover.cpp", "!= nullptr : has_turn;", "!= nullptr : has_turn && false;"),
     ("a call that comes back waits for the release", "table_handover.cpp", "queue.find_caller(access.callers) != nullptr", "false"),
-    ("a holder refuses a guest during its last turn", "table_handover.cpp", "handoffs.push_back(access.id);", "return Begun::moved;"),
+    ("a holder refuses a guest during its last turn", "table_handover.cpp", "handoffs.emplace_back(access.id, access.traffic);", "return Begun::moved;"),
     ("a drain keeps stays until its deadline", "../control/drain.cpp", "now.steady + timeout / 2", "now.steady + 2 * timeout"),
 ]
 
