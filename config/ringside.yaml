@@ -411,6 +411,13 @@ state:
   # writer from filling the disk.
   stream_max: 1GiB
 
+# Cluster-wide limits for queues of jobs. Each entry has a match (a queue's name, or a prefix
+# followed by *), and a concurrency, a rate such as 100/1m, or both. The first matching entry
+# applies, to each queue separately. See config/guide/how-to/queue-limits.md.
+# [{match: NAME, concurrency: N, rate: N/DURATION}, ...]. Default []: queues share your app fairly
+# without any limits. Can be changed without a restart.
+queues: []
+
 dapr:
   # Other apps that this one calls through Dapr service invocation. Each entry gives an app's app.id
   # and the listen.dapr address of one of its members.

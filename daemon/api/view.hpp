@@ -204,6 +204,7 @@ struct View : Process {
   };
   std::shared_ptr<const ShownConfig> settings;  // null until settings are published
   std::shared_ptr<const routes::Rules> routes;  // the routes of listen.ingress; null until published
+  std::shared_ptr<const config::QueueLimits> queue_limits;  // the option `queues`; null if it is empty
   std::string phase_reason;  // why the node isn't ready and what to do, in one sentence; else empty
   // The message for the operator if this node left the ring because a live member has its name; else empty.
   std::string name_conflict;

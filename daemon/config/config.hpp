@@ -47,6 +47,16 @@ struct Webhook {
   friend bool operator==(const Webhook&, const Webhook&) = default;
 };
 
+// Cluster-wide limits for the queues of messages whose names match. Each such queue has the limits to itself.
+struct QueueLimit {
+  std::string match{};           // a queue's name, or a prefix followed by *
+  std::int64_t concurrency = 0;  // most messages that run at once; 0: no limit
+  std::int64_t rate = 0;         // most messages that start per `period`; 0: no limit
+  Millis period{};
+  friend bool operator==(const QueueLimit&, const QueueLimit&) = default;
+};
+using QueueLimits = std::vector<QueueLimit>;  // the first match applies
+
 struct GossipSettings : swim::Settings {
   GossipProfile profile = GossipProfile::ringside;  // `ringpop` turns off ringside's additions to SWIM
 };
@@ -163,6 +173,7 @@ struct Config {
     std::int64_t idempotency_max_per_key = 64 << 20;   // bytes of one key's stored responses; 0: no limit
     std::int64_t stream_max = 1 << 30;                 // maximum length of one stream, in bytes
   } state;
+  QueueLimits queues;
   struct {
     std::vector<std::pair<std::string, std::string>> apps;  // other apps: app.id -> listen.dapr address
   } dapr;

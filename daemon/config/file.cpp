@@ -86,6 +86,7 @@ class FileParser {
     if (has_type<List>(option)) return read_list(option, key, value);
     if (has_type<Map>(option)) return read_map(option, key, value);
     if (has_type<routes::Rules>(option)) return record_result(option, key, read_routes(value));
+    if (has_type<QueueLimits>(option)) return record_result(option, key, read_queue_limits(value));
     if (has_type<Webhooks>(option)) return record_result(option, key, read_webhooks(value));
     if (!value.IsScalar())
       return refuse(value.Mark(), path,

@@ -453,6 +453,12 @@ const auto option_table = std::to_array<Option>({
      .reason =
          "this is far more than a conversation needs, and stops a runaway writer from filling the disk.",
      .range = {1, limits::state_stream_max}},
+    {.path = RINGSIDE_OPTION(queues),
+     .help = "Cluster-wide limits for queues of jobs. Each entry has a match (a queue's name, or a prefix "
+             "followed by *), and a concurrency, a rate such as 100/1m, or both. The first matching entry "
+             "applies, to each queue separately. See config/guide/how-to/queue-limits.md.",
+     .reason = "queues share your app fairly without any limits.",
+     .live = true},
     {.path = RINGSIDE_OPTION(dapr.apps),
      .help = "Other apps that this one calls through Dapr service invocation. Each entry gives an app's "
              "app.id and the listen.dapr address of one of its members.",

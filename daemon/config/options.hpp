@@ -29,13 +29,13 @@ using Webhooks = std::vector<Webhook>;
 
 template <class T>
 using Access = T& (*)(Config&);
-using Field =
-    std::variant<Access<std::string>, Access<int>, Access<std::int64_t>, Access<bool>, Access<Millis>,
-                 Access<Percent>, Access<List>, Access<Map>, Access<routes::Rules>, Access<Webhooks>,
-                 Access<ChecksumDialect>, Access<GossipProfile>, Access<Identity>, Access<GoodbyeStatus>,
-                 Access<AppProtocol>, Access<AppCheck>, Access<WithoutKey>, Access<ForwardCheck>,
-                 Access<TlsMode>, Access<PlainPeers>, Access<ForwardedFields>, Access<NetIo>,
-                 Access<LogLevel>, Access<LogFormat>, Access<AccessLogFormat>, Access<Traceparent>>;
+using Field = std::variant<Access<std::string>, Access<int>, Access<std::int64_t>, Access<bool>,
+                           Access<Millis>, Access<Percent>, Access<List>, Access<Map>, Access<routes::Rules>,
+                           Access<Webhooks>, Access<QueueLimits>, Access<ChecksumDialect>,
+                           Access<GossipProfile>, Access<Identity>, Access<GoodbyeStatus>,
+                           Access<AppProtocol>, Access<AppCheck>, Access<WithoutKey>, Access<ForwardCheck>,
+                           Access<TlsMode>, Access<PlainPeers>, Access<ForwardedFields>, Access<NetIo>,
+                           Access<LogLevel>, Access<LogFormat>, Access<AccessLogFormat>, Access<Traceparent>>;
 
 struct Range {  // an option's inclusive bounds; milliseconds for durations, bytes for sizes
   std::int64_t least = 0;
@@ -90,7 +90,7 @@ bool has_type(const Option& option) {
 }
 
 // An option's value as read from the file, a variable or a flag, before assign() checks and stores it.
-using Raw = std::variant<std::string, List, Map, routes::Rules, Webhooks>;
+using Raw = std::variant<std::string, List, Map, routes::Rules, Webhooks, QueueLimits>;
 // Sets the option's field in the Config. On error, returns a message and changes nothing. A list or a map may
 // also be given as one comma-separated string.
 std::optional<std::string> assign(const Option&, Config&, const Raw&);

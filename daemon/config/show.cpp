@@ -9,6 +9,7 @@
 
 #include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
+#include "daemon/config/queues.hpp"
 #include "daemon/config/webhooks.hpp"
 
 namespace ringside::config {
@@ -69,6 +70,13 @@ Json json_of(const Webhook& hook) {
   return json;
 }
 
+Json json_of(const QueueLimit& limit) {
+  Json json{{"match", limit.match}};
+  if (limit.concurrency > 0) json["concurrency"] = limit.concurrency;
+  if (limit.rate > 0) json["rate"] = print_rate(limit);
+  return json;
+}
+
 template <class Item>
 Json json_of(const std::vector<Item>& items) {
   Json all = Json::array();
@@ -86,6 +94,7 @@ Json json_value(const Option& option, const Config& config) {
   }
   if (const auto* list = std::get_if<List>(&value)) return *list;
   if (const auto* map = std::get_if<Map>(&value)) return Json::object_t(map->begin(), map->end());
+  if (const auto* queues = std::get_if<QueueLimits>(&value)) return json_of(*queues);
   return has_type<Webhooks>(option) ? json_of(std::get<Webhooks>(value))
                                     : json_of(std::get<routes::Rules>(value));
 }
@@ -99,7 +108,7 @@ std::string flow_yaml(const Json& value) {
   return "{" + joined(value.items(), ", ", field) + "}";
 }
 
-// Formats a route or a webhook as YAML. The session "header Mcp-Session-Id" becomes {header: Mcp-Session-Id}.
+// Formats one map of a list as YAML. The session "header Mcp-Session-Id" becomes {header: Mcp-Session-Id}.
 std::string item_yaml(Json item) {
   const std::string session = item.value("session", "");
   if (const auto space = session.find(' '); space != session.npos)
@@ -107,7 +116,7 @@ std::string item_yaml(Json item) {
   return flow_yaml(item);
 }
 
-// Formats an option's value as YAML. `line_break` is inserted before each route or webhook of a list.
+// Formats an option's value as YAML. `line_break` is inserted before each map of a list.
 std::string yaml_value(const Option& option, const Config& config, const std::string& line_break = "") {
   const Json value = json_value(option, config);
   if (value.is_string() && !has_type<std::string>(option))

@@ -120,7 +120,7 @@ Error read(const Option& option, const std::string& text, Map& field) {
   return read(option, std::move(items), field);
 }
 
-// Parses routes or webhooks from a string that holds the same YAML as the file would. An empty string is an
+// Parses a list of maps, such as routes, from a string that holds the same YAML as the file would. An empty string is an
 // empty list.
 template <class T>
 Error read_list(const std::string& text, Found<T> (*read_node)(const YAML::Node&), T& field) try {
@@ -141,11 +141,15 @@ Error read(const Option&, const std::string& text, routes::Rules& field) {
   return read_list(text, read_routes, field);
 }
 
+Error read(const Option&, const std::string& text, QueueLimits& field) {
+  return read_list(text, read_queue_limits, field);
+}
+
 Error read(const Option&, const std::string& text, Webhooks& field) {
   return read_list(text, read_webhooks, field);
 }
 
-// The fallback overload. It copies already parsed routes or webhooks, and refuses a value of the wrong type.
+// The fallback overload. It copies an already parsed list of maps, and refuses a value of the wrong type.
 template <class Value, class T>
 Error read(const Option& option, const Value& value, T& field) {
   if constexpr (std::is_same_v<Value, T>) {
@@ -181,6 +185,9 @@ struct SyntaxHint {
   std::string operator()(Access<List>) const { return std::string(option.syntax.placeholder) + ",..."; }
   std::string operator()(Access<Map>) const { return "KEY=VALUE,..."; }
   std::string operator()(Access<routes::Rules>) const { return "[{match: PATH, key: KEY, ...}, ...]"; }
+  std::string operator()(Access<QueueLimits>) const {
+    return "[{match: NAME, concurrency: N, rate: N/DURATION}, ...]";
+  }
   std::string operator()(Access<Webhooks>) const { return "[{url: URL, types: [...], ...}, ...]"; }
   template <class E>
   std::string operator()(Access<E>) const {

@@ -1,4 +1,4 @@
-// YAML parsing for the configuration file, and for the options that are lists of maps (routes,
+// YAML parsing for the configuration file, and for the options that are lists of maps (routes, queues,
 // events.webhooks). Those options take the same YAML whether they are in the file, a flag or a variable.
 // Private to config/.
 #pragma once
@@ -46,6 +46,7 @@ struct ListReader {
 template <class T>
 using Found = Result<T, std::vector<Problem>>;
 Found<routes::Rules> read_routes(const YAML::Node&);
+Found<QueueLimits> read_queue_limits(const YAML::Node&);
 Found<Webhooks> read_webhooks(const YAML::Node&);
 
 }  // namespace ringside::config

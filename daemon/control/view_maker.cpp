@@ -159,6 +159,8 @@ ViewMaker::ViewMaker(const config::Config& config, obs::ControlMetrics& metrics,
 void ViewMaker::set_settings(const config::Config& in_force) {
   base.settings = std::make_shared<const api::View::ShownConfig>(api::View::ShownConfig{
       config::show_masked(in_force), config::digest(in_force), config::features(in_force)});
+  base.queue_limits =
+      in_force.queues.empty() ? nullptr : std::make_shared<const config::QueueLimits>(in_force.queues);
   if (base.routes && *base.routes == in_force.routes) return;
   base.routes = std::make_shared<const routes::Rules>(in_force.routes);
 }
