@@ -530,6 +530,7 @@ paths:
         - {name: receiver, in: query, schema: {type: string}}
         - {name: receiver_prefix, in: query, schema: {type: string}}
         - {name: path, in: query, schema: {type: string, example: "/reports/*"}, description: "the path without its query; a trailing * matches anything"}
+        - {name: queue, in: query, schema: {type: string}, description: "the message's queue; a trailing * matches anything"}
         - {name: cause, in: query, schema: {type: string}, description: a substring of the last failure's cause}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
         - {name: after, in: query, schema: {type: string}, description: the position from a page's `next` link}
@@ -583,14 +584,55 @@ paths:
         messages, only those are retried. A retried dead letter has no deadline, and may arrive after messages that were
         sent later. The name `alarm` fires the key's alarm, or gets 409 if that is already due.
       responses: *message_changed
+  /v1/queues:
+    get:
+      tags: [messages]
+      summary: List the queues of messages, with their depth, age, rate and limits
+      description: >-
+        A queue is listed if it has messages or has had an attempt recently. Alarms aren't included. Each call reads all
+        stored messages, so don't poll it often while there is a large backlog.
+      parameters:
+        - {name: prefix, in: query, schema: {type: string}, description: only queues whose names begin with this}
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
+        - {name: after, in: query, schema: {type: string}, description: the position from a page's `next` link}
+      responses:
+        "200":
+          description: The queues, sorted by name. `next` links to the next page, if there may be one
+          content: {application/json: {schema: {$ref: "#/components/schemas/Queues"}}}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
   /v1/pauses:
     get:
       tags: [messages]
-      summary: List the paths to which deliveries are paused
+      summary: List the paths and queues whose deliveries are paused
       responses:
         "200":
-          description: The paths
+          description: The paths and queues
           content: {application/json: {schema: {$ref: "#/components/schemas/Pauses"}}}
+        "404": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+    put:
+      tags: [messages]
+      summary: Pause a queue across the cluster
+      description: Deliveries that are already running continue, and a pause doesn't count as a failure.
+      parameters:
+        - {name: queue, in: query, required: true, description: "A queue's name; a trailing * matches anything", schema: {type: string, maxLength: 129}}
+      responses:
+        "204": {description: Stored}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "409": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+    delete:
+      tags: [messages]
+      summary: Resume a queue
+      description: A queue that is not paused gets 404.
+      parameters:
+        - {name: queue, in: query, required: true, description: The name or pattern that was paused, schema: {type: string, maxLength: 129}}
+      responses:
+        "204": {description: Stored}
+        "400": {$ref: "#/components/responses/problem"}
         "404": {$ref: "#/components/responses/problem"}
         "503": {$ref: "#/components/responses/problem_later"}
   /v1/pauses/{pattern}:
@@ -599,7 +641,7 @@ paths:
     put:
       tags: [messages]
       summary: Pause deliveries to a path across the cluster
-      description: Deliveries that are already running continue, and a pause doesn't count as a failure. You can pause up to 100 paths.
+      description: Deliveries that are already running continue, and a pause doesn't count as a failure. You can pause up to 100 paths and queues.
       responses:
         "204": {description: Stored}
         "400": {$ref: "#/components/responses/problem"}
@@ -2529,6 +2571,7 @@ components:
         timeout: {type: string, example: 10m}
         max_attempts: {type: integer, minimum: 1}
         on_dead: {type: string, example: /refund}
+        queue: {type: string, example: "export:acme"}
         socket_event: {type: string, enum: [close, resume], description: The socket event that this message delivers.}
         attempts: {type: integer, minimum: 1, description: attempts that reached the app and have finished}
         crashes: {type: integer, minimum: 1, description: isolated retries during which the app crashed or exited}
@@ -2542,9 +2585,34 @@ components:
     Pauses:
       type: object
       additionalProperties: false
-      required: [paths]
+      required: [paths, queues]
       properties:
         paths: {type: array, items: {type: string, example: "/reports/*"}}
+        queues: {type: array, items: {type: string, example: "export:*"}}
+    Queues:
+      type: object
+      additionalProperties: false
+      required: [queues]
+      properties:
+        queues:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [name, state, due, scheduled, failing, dead, oldest_due_seconds, started_last_minute]
+            properties:
+              name: {type: string}
+              state: {type: string, enum: [active, paused, throttled], description: "throttled: a 429 with Retry-After has paused it"}
+              due: {type: integer, minimum: 0, description: messages that are running or waiting to run}
+              scheduled: {type: integer, minimum: 0, description: "messages that are due later, including retries"}
+              failing: {type: integer, minimum: 0, description: due or scheduled messages whose last attempt failed}
+              dead: {type: integer, minimum: 0}
+              oldest_due_seconds: {type: integer, minimum: 0}
+              started_last_minute: {type: integer, minimum: 0, description: an estimate of the attempts on all members}
+              throttled_until: {type: string, format: date-time}
+              concurrency: {type: integer, minimum: 1, description: its limit in the option `queues`}
+              rate: {type: string, example: 100/1m, description: its limit in the option `queues`}
+        next: {type: string, example: "/v1/queues?limit=1000&after=export%3Aacme"}
     Messages:
       type: object
       additionalProperties: false

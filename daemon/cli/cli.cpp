@@ -18,8 +18,8 @@
 namespace ringside::cli {
 
 Run run_with_app, members, lookup, inspect, ring, plan, partitions, call, send_message, ask_apps, route,
-    state, alarms, messages, status, wait, drain, leave, events, logs, labels, weight, reload, log_level,
-    join, evict, keygen, keyring, token, cert, validate, config, version;
+    state, alarms, messages, queues, status, wait, drain, leave, events, logs, labels, weight, reload,
+    log_level, join, evict, keygen, keyring, token, cert, validate, config, version;
 
 namespace {
 
@@ -251,7 +251,7 @@ but the app hasn't handled it successfully yet.
 list, inspect, retry, cancel or pause undelivered messages
 
 A message sent during a turn is stored in the outbox of the key that sent it. Any other message is stored under the key
-that receives it. A PATH can end in * to match a prefix.
+that receives it. A PATH or QUEUE can end in * to match a prefix.
 
   ringside messages --failing
   ringside messages account:7 --cancel rent
@@ -263,6 +263,7 @@ that receives it. A PATH can end in * to match a prefix.
       --prefix PREFIX         only messages stored under keys with this prefix
       --receiver KEY          only messages addressed to this key
       --path PATH             only messages addressed to this path
+      --queue QUEUE           only messages in this queue
       --cause TEXT            only messages whose last error contains this text
       --show ID               print the key's message with this ID or name, including its body
       --cancel ID             cancel a message, aborting any delivery in progress
@@ -273,6 +274,19 @@ that receives it. A PATH can end in * to match a prefix.
       --yes                   don't ask for confirmation
       --pause PATH            pause delivery to this path across the whole cluster
       --resume PATH           resume delivery to a paused path
+)"},
+    Command{.run = queues, .text = R"(queues [PREFIX]
+list, pause or resume the queues of messages
+
+DUE counts the messages that are running or waiting to run, and AGE is how long the oldest of them has been due. RATE is
+the number of attempts in the last minute. A QUEUE can end in * to match a prefix.
+
+  ringside queues
+  ringside queues export:
+  ringside queues --pause 'export:*'
+
+      --pause QUEUE           pause this queue across the whole cluster
+      --resume QUEUE          resume a paused queue
 )"},
 
     Command{.run = status,

@@ -1,4 +1,5 @@
-// `ringside messages` lists, shows, retries, cancels and pauses undelivered messages.
+// `ringside messages` lists, shows, retries, cancels and pauses undelivered messages, and `ringside queues` lists
+// and pauses their queues.
 //
 // Each key queues the messages that it sends in its outbox. A dead letter is a message whose delivery has
 // been abandoned; its sender can be notified of that at its `on_dead` path.
@@ -20,7 +21,8 @@
 namespace ringside::cli {
 namespace {
 
-constexpr std::array message_filters{"--failing", "--state", "--prefix", "--receiver", "--path", "--cause"};
+constexpr std::array message_filters{"--failing", "--state", "--prefix", "--receiver",
+                                     "--path",    "--queue", "--cause"};
 constexpr std::size_t ids_per_call = 100;            // the most that the API accepts
 constexpr std::size_t outboxes_at_once = 16;         // concurrent changes to outboxes can share a commit
 constexpr std::chrono::seconds outbox_max_wait{60};  // how long to wait for room in a full outbox
@@ -163,7 +165,39 @@ Json list_incoming(const Context& cli, const std::string& filter) {
   return listed;
 }
 
+std::string render_queues(const Json& listed) {
+  std::vector<std::vector<std::string>> rows{
+      {"QUEUE", "STATE", "DUE", "AGE", "RATE", "SCHEDULED", "FAILING", "DEAD", "LIMITS"}};
+  for (const Json& queue : listed) {
+    const std::chrono::seconds age(queue.at("oldest_due_seconds").get<std::int64_t>());
+    std::vector<std::string> given;
+    if (queue.contains("concurrency")) given.push_back(text_at(queue, "concurrency") + " at once");
+    if (queue.contains("rate")) given.push_back(text_at(queue, "rate"));
+    rows.push_back({text_at(queue, "name"), text_at(queue, "state"), text_at(queue, "due"),
+                    queue.at("due") == 0 ? "-" : print_duration(age),
+                    text_at(queue, "started_last_minute") + "/1m", text_at(queue, "scheduled"),
+                    text_at(queue, "failing"), text_at(queue, "dead"),
+                    given.empty() ? "-" : joined(given, ", ")});
+  }
+  return table(rows);
+}
+
 }  // namespace
+
+void queues(const Context& cli) {
+  cli.allow_one_of({"--pause", "--resume"});
+  for (const std::string flag : {"--pause", "--resume"}) {
+    if (!cli.has(flag)) continue;
+    if (cli.all(flag).size() > 1 || !cli.words.empty())
+      throw Stop(usage, flag + " takes one queue, or one prefix followed by *");
+    const std::string target = "/v1/pauses?queue=" + http::percent_encode(*cli.get(flag));
+    return void(body_of(fetch(api_address(cli), {target, flag == "--pause" ? "PUT" : "DELETE"})));
+  }
+  std::string path = "/v1/queues?limit=" + std::to_string(limits::state_list);
+  if (!cli.words.empty()) path += "&prefix=" + http::percent_encode(cli.words.front());
+  const Json listed = fetch_all(cli, path, "queues");
+  print(cli, Json{{"queues", listed}}.dump(), "queues", [&] { return render_queues(listed); });
+}
 
 void messages(const Context& cli) {
   cli.allow_one_of({"--show", "--cancel", "--retry", "--cancel-all", "--retry-all", "--pause", "--resume"});

@@ -28,6 +28,7 @@ void DeliveryCall::start(const worker::IncomingRequest& call, bool) {
     for (const keys::RepeatId id : node.deliveries.running()) lines += to_string(id) + "\n";
     return reply_text(200, std::move(lines), "text/plain");
   }
+  if (target == activity_path) return reply_text(200, to_string(node.read_meter()), "text/plain");
   if (target == paused_path)
     return query_.run(
         {},

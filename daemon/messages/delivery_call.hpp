@@ -20,6 +20,8 @@ inline constexpr std::string_view isolated_retry_path = "/v1/deliveries/trial";
 inline constexpr std::string_view abort_path = "/v1/deliveries/abort";
 // GET from a member. Returns the ids of the messages that its app is handling, one per line.
 inline constexpr std::string_view running_path = "/v1/deliveries/running";
+// GET from a member. Returns its QueueActivities.
+inline constexpr std::string_view activity_path = "/v1/deliveries/queues";
 // GET that makes a member reread the paused paths from the store.
 inline constexpr std::string_view paused_path = "/v1/deliveries/paused";
 // POST, routed by the outbox's key. Corrects the times of its messages that a wrong clock has planned.

@@ -5,6 +5,7 @@
 #include "daemon/messages/message_call.hpp"
 #include "daemon/messages/message_list.hpp"
 #include "daemon/messages/node.hpp"
+#include "daemon/messages/permit_call.hpp"
 
 namespace ringside::messages {
 
@@ -44,6 +45,16 @@ constexpr Endpoint endpoints[] = {
      .needs_no_app = true,
      .is_in_history = true},
     {.path = pauses_path, .paths = Endpoint::Paths::subtree, .make_call = make_call<MessageList>},
+    {.path = queues_path, .paths = Endpoint::Paths::exact, .make_call = make_call<MessageList>},
+    {.path = permits_path,
+     .paths = Endpoint::Paths::exact,
+     .make_call = make_call<PermitCall>,
+     .body_max = limits::permit_batch_bytes,
+     .is_internal = true,
+     .may_be_relayed = true,
+     .is_continuation = true,
+     .is_poll = true,
+     .is_traced = false},
     {.path = "/v1/deliveries",
      .paths = Endpoint::Paths::subtree,
      .make_call = make_call<DeliveryCall>,
@@ -53,7 +64,8 @@ constexpr Endpoint endpoints[] = {
 constexpr std::string_view usage =
     R"(POST /v1/send/{key}/{path}    store a message and deliver it to the key, with retries
 GET  /v1/messages             list undelivered messages (?key=, ?state=, ?path=; GET or DELETE .../{key}/{id}, POST .../retry)
-GET  /v1/pauses               list paths whose deliveries are paused (PUT and DELETE /v1/pauses/{path})
+GET  /v1/queues               list the queues of messages, with their depth, age, rate and limits
+GET  /v1/pauses               list paused paths and queues (PUT and DELETE /v1/pauses/{path} or /v1/pauses?queue=)
 )";
 
 std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup& setup) {

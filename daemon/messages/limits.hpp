@@ -7,13 +7,27 @@
 #pragma once
 
 #include "daemon/base/limits.hpp"
+#include "daemon/base/queue_names.hpp"
 
 namespace ringside::limits {
 
+// Limited queues. Each of their deliveries needs a permit from the member that owns the queue's name.
+inline constexpr std::int64_t permits_ahead = 32;  // most unstarted permits of one queue at one member
+inline constexpr auto rate_catch_up = 100ms;       // how much of a delay a queue with a rate makes up for
+inline constexpr auto queue_pause_max = 1h;        // the longest that a Retry-After pauses a queue
+inline constexpr auto permit_heartbeat = 1s;       // between batches, while a member holds or wants permits
+inline constexpr auto permit_lease = 10s;          // a member that is silent for this long loses its permits
+inline constexpr auto permit_call_time = 2s;
+inline constexpr auto permit_retry = 200ms;              // the delay after a failed call
+inline constexpr std::size_t permit_batch_lines = 2000;  // most claims, and most grants, in one call
+inline constexpr std::size_t permit_batch_bytes = 2 * permit_batch_lines * (queue_name_bytes + 64);
+// An owner with more queues than this forgets the rate and the pause of a queue as soon as it is idle.
+inline constexpr std::size_t remembered_queues = 100'000;
+inline constexpr std::size_t metered_queues = 20'000;  // most queues whose rate a member measures
+
 inline constexpr std::size_t message_bytes = 256 * 1024;  // largest message body
 inline constexpr std::size_t message_target_bytes = 2048;
-inline constexpr std::size_t message_field_bytes = 256;  // longest name, Content-Type or failure cause
-inline constexpr std::size_t queue_name_bytes = 128;
+inline constexpr std::size_t message_field_bytes = 256;     // longest name, Content-Type or failure cause
 inline constexpr std::size_t message_context_bytes = 1024;  // longest tracestate, and longest baggage
 inline constexpr std::size_t turn_messages = 1000;  // most messages that one turn sends, cancels or retries
 // Most messages in one key's outbox, not counting dead letters, and their total memory. Every change to an
@@ -46,7 +60,7 @@ inline constexpr auto isolated_retry_time = 2s;      // a message's first isolat
 inline constexpr auto isolated_retry_pause = 500ms;  // delay after an app crash before any isolated retry
 // Most ids, and most dead letters, that one call can cancel or retry.
 inline constexpr std::size_t chosen_messages = 100;
-inline constexpr std::size_t paused_paths = 100;
+inline constexpr std::size_t paused_paths = 100;  // most paused paths and queues together
 inline constexpr int counted_outboxes = 200'000;  // most keys per shard whose due messages are counted
 inline constexpr auto message_late = 5min;        // a message that is overdue this long causes a warning
 inline constexpr auto members_ask_time = 1s;      // time for members to list their deliveries or pause a path

@@ -56,8 +56,7 @@ std::optional<api::Problem> read_queue(const Send& send, Message& message) {
   const auto named = send.arguments.get(option::queue);
   message.queue = named ? std::string(*named) : default_queue(message.target);
   if (!named) return std::nullopt;
-  const auto is_allowed = [](char c) { return c > ' ' && c < 0x7f && c != '*'; };
-  if (named->empty() || named->size() > limits::queue_name_bytes || !std::ranges::all_of(*named, is_allowed))
+  if (!is_queue_name(*named))
     return bad_request_error(
         send.arguments.name_of(option::queue) + " must be 1 to " + std::to_string(limits::queue_name_bytes) +
         " ASCII characters without spaces or *, such as export:acme, not " + quote(*named));
@@ -395,15 +394,15 @@ bool MessageEdit::run_waiting_messages(const OutboxPtr& outbox, WallTime now,
   return is_found;
 }
 
-// After `outbox_full` a client waits and retries, which is pointless while the path is paused, so that case
+// After `outbox_full` a client waits and retries, which is pointless while the path or queue is paused, so that case
 // gets a different error.
 api::Problem MessageEdit::outbox_full_error(const Message& dead) const {
   const std::string detail =
       "the outbox of " + quote(scope_.key) + " is too full to retry dead letters right now";
-  if (node_of(context_).paused()->has(dead.path()))
+  if (const PausedPathsPtr paused = node_of(context_).paused(); paused->has(dead))
     return {.code = api::Code::conflict,
-            .detail = detail + ", and their path is paused",
-            .remedy = "Resume the path first."};
+            .detail = detail + ", and their " + (paused->has(dead.path()) ? "path" : "queue") + " is paused",
+            .remedy = "Resume it first."};
   return {.code = api::Code::outbox_full,
           .detail = detail,
           .remedy = "Retry them once the key's other messages have been delivered."};

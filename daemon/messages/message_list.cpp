@@ -48,7 +48,17 @@ store::Answer<MessagePtr> read_chosen_message(store::Store& store, const std::st
 
 void MessageList::start(const worker::IncomingRequest& call, bool) {
   std::string_view target = call.http().target;
-  if (take_prefix(target, pauses_path)) return serve_pauses(std::string(target));
+  if (take_prefix(target, pauses_path)) {
+    const auto pattern = read_pause_pattern(target);
+    return pattern ? serve_pauses(*pattern) : refuse(pattern.error());
+  }
+  if (target.starts_with(queues_path)) {
+    if (!call.is_read())
+      return refuse(
+          {api::Code::method_not_allowed, "send GET /v1/queues, or PUT or DELETE /v1/pauses?queue={name}"});
+    const auto query = worker::query_of(target);
+    return query ? reply_with_queues(*query) : refuse(query.error());
+  }
   if (!call.is_read())
     return refuse({.code = api::Code::bad_request,
                    .detail = "the path does not specify a message; nothing was changed",
@@ -102,16 +112,28 @@ void MessageList::reply_with_states(std::span<const KeyedMessage> messages,
   std::ranges::any_of(messages, is_due) ? get_from_all_members(running_path, then) : then({});
 }
 
-void MessageList::serve_pauses(std::string pattern) {
+void MessageList::reply_with_queues(const api::Query& query) {
+  const auto most = worker::page_limit(query);
+  const auto scan = most ? read_queue_query(query, *most) : most.error();
+  if (!scan) return refuse(scan.error());
+  const WallTime now = context_.key_service->now().wall;
+  query_.run(
+      {}, [=](store::Store& store) { return count_queues(store, *scan, now); },
+      [=, this](const std::vector<QueueDepth>& depths) {
+        get_from_all_members(activity_path, [=, this](const std::string& measured) {
+          reply_text(200, render_queue_list(*scan, depths, parse_queue_activities(measured),
+                                            {*node_of(context_).paused(), context_.view->queue_limits.get()},
+                                            context_.key_service->now().wall));
+        });
+      });
+}
+
+void MessageList::serve_pauses(const std::string& pattern) {
   const std::string_view method = request().http().method;
   const bool pauses = method == "PUT";
-  if (pattern.find('?') != pattern.npos || pattern.size() > limits::message_field_bytes ||
-      pattern.find('*') < pattern.size() - 1)
-    return refuse({api::Code::bad_request,
-                   "the path must have no query, may only have * at the end, and is limited to " +
-                       std::to_string(limits::message_field_bytes) + " bytes"});
   if (pattern.empty() ? !request().is_read() : !pauses && method != "DELETE")
-    return refuse({api::Code::method_not_allowed, "send GET /v1/pauses, or PUT or DELETE /v1/pauses/{path}"});
+    return refuse({api::Code::method_not_allowed,
+                   "send GET /v1/pauses, or PUT or DELETE /v1/pauses/{path} or /v1/pauses?queue={name}"});
 
   const auto change = [=](store::Store& store) -> store::Answer<bool> {
     const auto done = set_paused(store, pattern, pauses);
@@ -123,14 +145,17 @@ void MessageList::serve_pauses(std::string pattern) {
   query_.run({}, paused_paths, [=, this](const PausedPaths& paused) {
     if (pattern.empty()) return reply_text(200, render_paused_paths(paused));
     const bool is_paused = std::ranges::count(paused.patterns, pattern) > 0;
+    std::string_view name = pattern;
+    const std::string noun = take_prefix(name, PausedPaths::queue_prefix) ? "queue" : "path";
     if (!pauses && !is_paused)
       return refuse({.code = api::Code::not_found,
-                     .detail = "the path " + quote(pattern) + " is not paused",
-                     .remedy = "Use the path exactly as `ringside status` shows it."});
+                     .detail = "the " + noun + " " + quote(name) + " is not paused",
+                     .remedy = "Use the " + noun + " exactly as `ringside status` shows it."});
     if (!is_paused && paused.patterns.size() >= limits::paused_paths)
       return refuse({.code = api::Code::conflict,
-                     .detail = std::to_string(limits::paused_paths) + " paths are paused, which is the limit",
-                     .remedy = "Resume some paths, or pause their common prefix followed by *."});
+                     .detail = std::to_string(limits::paused_paths) +
+                               " paths and queues are paused, which is the limit",
+                     .remedy = "Resume some of them, or pause their common prefix followed by *."});
     query_.run({}, change, announce);
   });
 }

@@ -37,7 +37,8 @@ store::Answer<void> Node::reload_paused_paths(store::Sql& db, keys::StoreHealth&
     paused_ = std::make_shared<const PausedPaths>(*found);
     has_paused_ = !found->patterns.empty();
   }
-  obs::log(obs::Level::info, "messages_paused", {{"paths", joined(found->patterns, " ")}});
+  obs::log(obs::Level::info, "messages_paused",
+           {{"paths", joined(found->paths(), " ")}, {"queues", joined(found->queues(), " ")}});
   const std::lock_guard lock(counts_mutex_);
   publish_metrics_and_warnings(health);
   return {};
@@ -46,6 +47,31 @@ store::Answer<void> Node::reload_paused_paths(store::Sql& db, keys::StoreHealth&
 void Node::on_wrong_clock(std::function<void(std::vector<std::string>)> repair) {
   const std::lock_guard lock(counts_mutex_);
   on_wrong_clock_ = std::move(repair);
+}
+
+void Node::receive_permits(PermitBatch batch) {
+  const std::lock_guard lock(queues_mutex_);
+  if (permit_receiver_) permit_receiver_(std::move(batch));
+}
+
+void Node::set_permit_receiver(std::function<void(PermitBatch)> receiver) {
+  const std::lock_guard lock(queues_mutex_);
+  permit_receiver_ = std::move(receiver);
+}
+
+void Node::meter_start(std::string_view queue, Instant now) {
+  const std::lock_guard lock(queues_mutex_);
+  meter_.count_start(queue, now);
+}
+
+void Node::meter_throttle(std::string_view queue, Instant until) {
+  const std::lock_guard lock(queues_mutex_);
+  meter_.throttle(queue, until, Clock::now());
+}
+
+QueueActivities Node::read_meter() {
+  const std::lock_guard lock(queues_mutex_);
+  return meter_.read(Clock::now());
 }
 
 // A starting member must not deliver to a paused path.
@@ -77,12 +103,12 @@ void Node::publish_metrics_and_warnings(keys::StoreHealth& health) {
     total.dead += each.dead;
     total.oldest_due = std::max(total.oldest_due, each.oldest_due);
   }
-  const std::vector<std::string> patterns = paused()->patterns;
+  const std::vector<std::string> paths = paused()->paths(), queues = paused()->queues();
   metrics_.messages_due.set(total.due);
   metrics_.messages_failing.set(total.failing);
   metrics_.messages_dead.set(total.dead);
   metrics_.oldest_due.set(total.oldest_due / std::chrono::seconds(1));
-  metrics_.paused_paths.set(std::ssize(patterns));
+  metrics_.paused_paths.set(std::ssize(paths) + std::ssize(queues));
 
   const auto count_phrase = [](std::int64_t count) {
     return std::to_string(count) + (count == 1 ? " message is" : " messages are");
@@ -97,10 +123,13 @@ void Node::publish_metrics_and_warnings(keys::StoreHealth& health) {
                           count_phrase(total.due) + " due and not finished, the oldest for " +
                               print_duration(std::chrono::floor<std::chrono::minutes>(total.oldest_due)) +
                               "; see `ringside messages --state running` and `ringside alarms`");
-  if (!patterns.empty())
+  if (!paths.empty())
     warnings.emplace_back("messages_paused",
-                          "messages to " + joined(patterns, ", ") +
+                          "messages to " + joined(paths, ", ") +
                               " are paused; resume them with `ringside messages --resume PATH`");
+  if (!queues.empty())
+    warnings.emplace_back("queues_paused", "these queues are paused: " + joined(queues, ", ") +
+                                               "; resume them with `ringside queues --resume QUEUE`");
   health.set_warnings("messages", std::move(warnings));
 }
 

@@ -12,6 +12,8 @@
 #include "daemon/messages/delivery_guard.hpp"
 #include "daemon/messages/job_slot_stage.hpp"
 #include "daemon/messages/model/outboxes.hpp"
+#include "daemon/messages/model/permit_batch.hpp"
+#include "daemon/messages/model/queue_meter.hpp"
 #include "daemon/messages/tables.hpp"
 #include "daemon/worker/exchange/feature.hpp"
 
@@ -32,6 +34,15 @@ class Node final : public worker::FeatureNode, keys::StorePoll {
   // The function is called on a store thread with the result of keys_ahead_of_clock(), unless that is empty.
   void on_wrong_clock(std::function<void(std::vector<std::string>)>);
 
+  // Passes a batch from another member on to the scheduler's worker, which has set the receiver.
+  void receive_permits(PermitBatch);
+  void set_permit_receiver(std::function<void(PermitBatch)>);
+
+  // Thread-safe access to the member's QueueMeter.
+  void meter_start(std::string_view queue, Instant now);
+  void meter_throttle(std::string_view queue, Instant until);
+  [[nodiscard]] QueueActivities read_meter();
+
   SharedDeliveries deliveries;
   SharedJobSlots job_slots;
   Outboxes outboxes;
@@ -51,6 +62,9 @@ class Node final : public worker::FeatureNode, keys::StorePoll {
   std::atomic<bool> has_paused_ = false;  // saves taking the lock, since usually nothing is paused
   mutable std::mutex paused_mutex_;       // may be taken while a shard is locked
   PausedPathsPtr paused_ = std::make_shared<const PausedPaths>();
+  std::mutex queues_mutex_;  // guards the next two
+  std::function<void(PermitBatch)> permit_receiver_;
+  QueueMeter meter_;
 };
 
 }  // namespace ringside::messages

@@ -119,7 +119,6 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
     request.receiver = due.message->receiver;
     request.link = due.message->trace;
     if (due.message->has_sender) request.sender = due.key;
-    if (due.has_permit && !std::exchange(due.has_used_permit, true)) scheduler_.permits_.started(due.queue);
   }
   unsent_body_ = request.body;
   wanted_header_ = field;
@@ -129,7 +128,13 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
   more_body();
 }
 
+// A message only counts as started once its request has got this far. Otherwise a stalled app would collect the requests
+// of a queue with a rate, and then get them all at once.
 void Delivery::admitted() {
+  if (on_result_ && due.message && !std::exchange(due.has_started, true)) {
+    if (!due.message->is_alarm()) scheduler_.node_.meter_start(due.queue, Clock::now());
+    if (due.has_permit) scheduler_.permits_.started(due.queue);
+  }
   if (backlog_ == nullptr) return;
   std::exchange(backlog_, nullptr)->release(due.queue);
   scheduler_.start_due_deliveries_soon();
@@ -170,7 +175,7 @@ void Delivery::finish(const OwnResult& result) {
 
 void Delivery::release_permit() {
   if (std::exchange(due.has_permit, false))
-    scheduler_.permits_.release(due.queue, due.has_used_permit, queue_pause_);
+    scheduler_.permits_.release(due.queue, due.has_started, queue_pause_);
 }
 
 void Delivery::release() {
@@ -210,6 +215,7 @@ Scheduler::~Scheduler() {
 }
 
 void Scheduler::start() {
+  permits_.on_view();
   if (context_.store != nullptr) poll_store();
   start_due_deliveries_soon();
 }
@@ -297,7 +303,7 @@ void Scheduler::read_due_pages() {
 void Scheduler::set_timers_for(std::span<const keys::Alarm> alarms) {
   const std::string_view self = context_.self_address;
   for (const keys::Alarm& alarm : alarms) {
-    if (backlog_of(alarm.label).is_full(alarm.label)) continue;
+    if (paused_.has_queue(alarm.label) || backlog_of(alarm.label).is_full(alarm.label)) continue;
     const ownership::Place place = worker::place_of(context_, alarm.key);
     const auto owner = [&] {
       return worker::place_of(context_, alarm.key, ring::fingerprint32(alarm.key), {}, {}).member;
@@ -433,8 +439,7 @@ void Scheduler::read_row_and_send(Delivery& delivery) {
       delivery.release_permit();
       return delivery.release();
     }
-    if (has_waited &&
-        (!has_message(delivery.snapshot, due.message->id) || node_.paused()->has(due.message->path())))
+    if (has_waited && (!has_message(delivery.snapshot, due.message->id) || node_.paused()->has(*due.message)))
       return delivery.finish();
     due.message->receiver == due.key ? begin_attempt(delivery) : take_destination_slots(delivery);
   };

@@ -250,13 +250,14 @@ class IsolatedRetryStage final : public worker::Stage {
   }
 
  private:
-  // The sender has already checked for a paused path, but the message may have waited a long time since then.
+  // The sender has already checked for a paused path or queue, but the message may have waited a long time since then.
   // Alarms and reminders cannot be paused.
   [[nodiscard]] bool is_paused() const {
     const PausedPathsPtr paused = node_.paused();
     if (paused->patterns.empty() || forwarding_.routing().executed_maybe()) return false;
     const std::string_view target = request_.http().target;
-    return paused->has(target.substr(0, target.find('?'))) &&
+    return (paused->has(target.substr(0, target.find('?'))) ||
+            paused->has_queue(request_.feature_field(queue_field))) &&
            routes::find_callback(context_.view->callbacks, request_.http().method, target) == nullptr;
   }
 

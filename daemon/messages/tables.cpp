@@ -277,6 +277,24 @@ store::Answer<std::vector<std::string>> keys_ahead_of_clock(store::Sql& db, cons
   return std::vector(found.begin(), found.end());
 }
 
+store::Answer<std::vector<QueueDepth>> count_queues(store::Sql& db, const QueueScan& scan, WallTime now) {
+  const std::string prefix = store::key_text(scan.prefix);
+  std::vector<QueueDepth> depths;
+  auto done = db.select(
+      "SELECT queue, count(*) FILTER (WHERE due > 0 AND due <= $1), count(*) FILTER (WHERE due > $1), "
+      "count(*) FILTER (WHERE due = 0), count(*) FILTER (WHERE due > 0 AND failures > 0), min(nullif(due, "
+      "0)) "
+      "FROM ringside_messages WHERE queue > $2 AND queue >= $3 AND queue < $4 GROUP BY queue ORDER BY queue "
+      "LIMIT $5",
+      {store::millis(now), store::key_text(scan.after), prefix, prefix + "\x7f", scan.most},
+      [&](const store::ResultRow& row) {
+        depths.push_back({store::key_of(row.text(0)), row.number(1), row.number(2), row.number(3),
+                          row.number(4), row.number(1) > 0 ? now - row.time(5) : Millis()});
+      });
+  if (!done) return std::move(done).error();
+  return depths;
+}
+
 // In the `paused` column, each pattern is surrounded by spaces.
 store::Answer<PausedPaths> paused_paths(store::Sql& db) {
   PausedPaths paused;

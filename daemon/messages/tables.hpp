@@ -62,7 +62,22 @@ struct MessageCounts {
 [[nodiscard]] store::Answer<std::vector<std::string>> keys_ahead_of_clock(store::Sql&, const ring::Slices&,
                                                                           WallTime now);
 
-// Read and change the paths to which deliveries are paused. Call both only on server 0.
+// Selects a page of queues, ordered by their encoded names.
+struct QueueScan {
+  std::string prefix, after;
+  int most;
+};
+struct QueueDepth {
+  std::string queue;
+  std::int64_t due = 0, scheduled = 0, dead = 0;
+  std::int64_t failing = 0;  // these are also either due or scheduled
+  Millis oldest_due{};       // how long the oldest due message has been due
+};
+// Reads the whole table, because an index by queue would slow down every write for the sake of a rare call.
+[[nodiscard]] store::Answer<std::vector<QueueDepth>> count_queues(store::Sql&, const QueueScan&,
+                                                                  WallTime now);
+
+// Read and change the paths and queues to which deliveries are paused. Call both only on server 0.
 [[nodiscard]] store::Answer<PausedPaths> paused_paths(store::Sql&);
 [[nodiscard]] store::Answer<void> set_paused(store::Sql&, std::string_view pattern, bool is_paused);
 

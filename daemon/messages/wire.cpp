@@ -16,7 +16,7 @@ constexpr std::array<std::string_view, 5> message_states{"waiting", "running", "
 std::string_view state_of(const Message& message, const MessageStates& states) {
   if (message.is_dead()) return "dead";
   if (!message.is_alarm() && states.running.contains(message.id)) return "running";
-  return states.paused.has(message.path()) ? "paused" : message.failures > 0 ? "failing" : "waiting";
+  return states.paused.has(message) ? "paused" : message.failures > 0 ? "failing" : "waiting";
 }
 
 api::Json message_json(const KeyedMessage& keyed, const MessageStates& states) {
@@ -58,11 +58,13 @@ api::Json message_json(const KeyedMessage& keyed, const MessageStates& states) {
 
 Result<MessageQuery, api::Problem> read_message_query(const api::Query& query, int most) {
   const std::vector<std::string_view> known{"limit",    "failing",         "state", "key",   "prefix",
-                                            "receiver", "receiver_prefix", "path",  "cause", "after"};
+                                            "receiver", "receiver_prefix", "path",  "cause", "after",
+                                            "queue"};
   if (auto problem = api::refuse_other_parameters(query, known, {"failing"})) return std::move(*problem);
   const auto text = [&query](std::string_view name) { return std::string(query.get(name).value_or("")); };
   const std::string state = text("state"), receiver = text("receiver"),
-                    receiver_prefix = text("receiver_prefix"), path = text("path"), cause = text("cause");
+                    receiver_prefix = text("receiver_prefix"), path = text("path"), cause = text("cause"),
+                    queue = text("queue");
   if (!state.empty() && std::ranges::count(message_states, state) == 0)
     return api::Problem{api::Code::bad_request,
                         "state must be one of " + joined(message_states, ", ") + ", not " + quote(state)};
@@ -80,6 +82,7 @@ Result<MessageQuery, api::Problem> read_message_query(const api::Query& query, i
     return (state.empty() || (state == "dead") == message.is_dead()) &&
            (receiver.empty() || message.receiver == receiver) &&
            message.receiver.starts_with(receiver_prefix) &&
+           (queue.empty() || matches_path(queue, message.queue)) &&
            (path.empty() || matches_path(path, message.path())) && message.cause.find(cause) != cause.npos;
   };
   const bool only_failed = query.flag("failing") || state == "failing" || state == "dead" || !cause.empty();
@@ -152,8 +155,76 @@ std::string render_message_with_body(const KeyedMessage& keyed, const MessageSta
   return api::dump(json) + "\n";
 }
 
+Result<std::string, api::Problem> read_pause_pattern(std::string_view target) {
+  const std::string_view path = take_until(target, '?');
+  if (path.empty() && !target.empty()) {
+    const auto query = api::Query::parse(target);
+    if (!query) return api::Problem{api::Code::bad_request, query.error()};
+    if (auto problem = api::refuse_other_parameters(*query, {"queue"})) return std::move(*problem);
+    const std::string_view queue = query->get("queue").value_or("");
+    if (!is_queue_pattern(queue))
+      return api::Problem{api::Code::bad_request,
+                          "queue must be a queue's name, or a prefix followed by *, not " + quote(queue)};
+    if (queue.starts_with(own_queue_prefix))
+      return api::Problem{api::Code::bad_request, "ringside's own queues cannot be paused"};
+    return {boost::system::in_place_value, std::string(PausedPaths::queue_prefix).append(queue)};
+  }
+  if (!target.empty() || path.size() > limits::message_field_bytes || path.find('*') < path.size() - 1)
+    return api::Problem{api::Code::bad_request,
+                        "the path must have no query, may only have * at the end, and is limited to " +
+                            std::to_string(limits::message_field_bytes) + " bytes"};
+  return {boost::system::in_place_value, path};
+}
+
+Result<QueueScan, api::Problem> read_queue_query(const api::Query& query, int most) {
+  if (auto problem = api::refuse_other_parameters(query, {"limit", "prefix", "after"}))
+    return std::move(*problem);
+  return QueueScan{std::string(query.get("prefix").value_or("")),
+                   std::string(query.get("after").value_or("")), most};
+}
+
+// A queue is listed while it has messages, and for as long after that as its last attempts count towards its rate.
+std::string render_queue_list(const QueueScan& scan, const std::vector<QueueDepth>& depths,
+                              const QueueActivities& activities, const QueueSettings& settings,
+                              WallTime now) {
+  std::map<std::string, QueueDepth> all;  // in the store's order
+  for (const QueueDepth& each : depths) all.emplace(store::key_text(each.queue), each);
+  for (const auto& [queue, activity] : activities)
+    if (queue.starts_with(scan.prefix) && store::key_text(queue) > store::key_text(scan.after))
+      all.try_emplace(store::key_text(queue), QueueDepth{queue});
+
+  api::Json body{{"queues", api::Json::array()}};
+  int count = 0;
+  for (const auto& [order, depth] : all) {
+    const auto found = activities.find(depth.queue);
+    const QueueActivity activity = found == activities.end() ? QueueActivity() : found->second;
+    api::Json json{{"name", depth.queue},
+                   {"state", settings.paused.has_queue(depth.queue) ? "paused"
+                             : activity.throttled > Millis::zero()  ? "throttled"
+                                                                    : "active"},
+                   {"due", depth.due},
+                   {"scheduled", depth.scheduled},
+                   {"failing", depth.failing},
+                   {"dead", depth.dead},
+                   {"oldest_due_seconds", depth.oldest_due / std::chrono::seconds(1)},
+                   {"started_last_minute", activity.started}};
+    if (activity.throttled > Millis::zero()) json["throttled_until"] = rfc3339(now + activity.throttled);
+    if (const config::QueueLimit* const limit = config::find_queue_limit(settings.limits, depth.queue)) {
+      if (limit->concurrency > 0) json["concurrency"] = limit->concurrency;
+      if (limit->rate > 0) json["rate"] = config::print_rate(*limit);
+    }
+    body["queues"].push_back(std::move(json));
+    if (++count < scan.most) continue;
+    body["next"] = std::string(queues_path) + "?limit=" + std::to_string(scan.most) +
+                   (scan.prefix.empty() ? "" : "&prefix=" + http::percent_encode(scan.prefix)) +
+                   "&after=" + http::percent_encode(depth.queue);
+    break;
+  }
+  return api::dump(body) + "\n";
+}
+
 std::string render_paused_paths(const PausedPaths& paused) {
-  return api::dump(api::Json{{"paths", paused.patterns}}) + "\n";
+  return api::dump(api::Json{{"paths", paused.paths()}, {"queues", paused.queues()}}) + "\n";
 }
 
 }  // namespace ringside::messages

@@ -1,4 +1,4 @@
-// Parses the parameters of /v1/messages and /v1/pauses, and renders their JSON responses. Pure: no clock, I/O
+// Parses the parameters of /v1/messages, /v1/queues and /v1/pauses, and renders their JSON responses. Pure: no clock, I/O
 // or threads.
 #pragma once
 
@@ -6,6 +6,8 @@
 
 #include "daemon/api/problem.hpp"
 #include "daemon/api/query.hpp"
+#include "daemon/config/queues.hpp"
+#include "daemon/messages/model/queue_meter.hpp"
 #include "daemon/messages/tables.hpp"
 
 namespace ringside::messages {
@@ -13,6 +15,7 @@ namespace ringside::messages {
 inline constexpr std::string_view send_path = "/v1/send",
                                   messages_path = "/v1/messages";  // followed by a key
 inline constexpr std::string_view pauses_path = "/v1/pauses";      // followed by a path of the app
+inline constexpr std::string_view queues_path = "/v1/queues";
 
 // The parts of a message's state that its row in the store doesn't record: which paths are paused, and which
 // messages are being delivered right now.
@@ -45,6 +48,17 @@ struct MessageQuery {
                                               const MessageStates&);
 [[nodiscard]] std::string render_message_with_body(const KeyedMessage&,
                                                    const MessageStates&);  // with its body
+
+// Parses what follows /v1/pauses into one of PausedPaths::patterns. Empty: neither a path nor a queue is given.
+[[nodiscard]] Result<std::string, api::Problem> read_pause_pattern(std::string_view target);
 [[nodiscard]] std::string render_paused_paths(const PausedPaths&);
+
+struct QueueSettings {
+  const PausedPaths& paused;
+  const config::QueueLimits* limits;  // may be null
+};
+[[nodiscard]] Result<QueueScan, api::Problem> read_queue_query(const api::Query&, int most);
+[[nodiscard]] std::string render_queue_list(const QueueScan&, const std::vector<QueueDepth>&,
+                                            const QueueActivities&, const QueueSettings&, WallTime now);
 
 }  // namespace ringside::messages

@@ -252,4 +252,24 @@ bool PausedPaths::has(std::string_view path) const {
   return std::ranges::any_of(patterns, [&](const auto& each) { return matches_path(each, path); });
 }
 
+bool PausedPaths::has_queue(std::string_view queue) const {
+  return !queue.empty() && std::ranges::any_of(patterns, [&](std::string_view each) {
+    return take_prefix(each, queue_prefix) && matches_queue(each, queue);
+  });
+}
+
+std::vector<std::string> PausedPaths::paths() const {
+  std::vector<std::string> found;
+  for (const std::string& each : patterns)
+    if (!each.starts_with(queue_prefix)) found.push_back(each);
+  return found;
+}
+
+std::vector<std::string> PausedPaths::queues() const {
+  std::vector<std::string> found;
+  for (std::string_view each : patterns)
+    if (take_prefix(each, queue_prefix)) found.emplace_back(each);
+  return found;
+}
+
 }  // namespace ringside::messages

@@ -16,9 +16,8 @@ namespace ringside::messages {
 inline constexpr std::string_view alarm_name = "alarm", notice_prefix = "dead:";
 inline constexpr std::string_view deadline_cause = "deadline_passed";  // a Message::cause
 
-// The queues of messages that ringside makes itself. An app can't choose a name with this prefix, and can't limit them.
-inline constexpr std::string_view own_queue_prefix = "ringside:", alarm_queue = "ringside:alarms",
-                                  reminder_queue = "ringside:reminders";
+// The queues of messages that ringside makes itself. Their names begin with own_queue_prefix.
+inline constexpr std::string_view alarm_queue = "ringside:alarms", reminder_queue = "ringside:reminders";
 
 // The queue of a message that names none: the first segment of its path, or "default" for the path /.
 [[nodiscard]] std::string default_queue(std::string_view target);
@@ -162,11 +161,19 @@ struct EventProducer {
   bool (*is_urgent)(const Message&) = [](const Message&) { return false; };
 };
 
-// The path patterns for which deliveries are paused across the cluster.
+// The paths and the queues whose deliveries are paused across the cluster.
 struct PausedPaths {
-  std::vector<std::string> patterns{};
+  static constexpr std::string_view queue_prefix = "queue:";
+
+  std::vector<std::string> patterns{};  // of a path, which begins with a slash, or queue_prefix and a queue's
 
   [[nodiscard]] bool has(std::string_view path) const;
+  [[nodiscard]] bool has_queue(std::string_view queue) const;  // false for an empty name
+  [[nodiscard]] bool has(const Message& message) const {
+    return has(message.path()) || has_queue(message.queue);
+  }
+  [[nodiscard]] std::vector<std::string> paths() const;
+  [[nodiscard]] std::vector<std::string> queues() const;  // without queue_prefix
   friend bool operator==(const PausedPaths&, const PausedPaths&) = default;
 };
 using PausedPathsPtr = std::shared_ptr<const PausedPaths>;  // never null

@@ -88,7 +88,7 @@ OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now,
     first.at = std::max(time_of(alarm_due(record.row)),
                         backoff_.alarm == alarm_id(alarm) ? backoff_.until : Instant::min());
   for_each_ready(outbox, [&](const MessagePtr& message) {
-    if (paused->has(message->path())) return void(first.has_paused = true);
+    if (paused->has(*message)) return void(first.has_paused = true);
     const bool is_urgent = message->due <= now.wall && context_.events.is_urgent(*message);
     const Instant at = is_urgent ? Instant::min() : time_of(message->due);
     const bool is_of_other_queue = first.at != never && message->queue != first.queue();

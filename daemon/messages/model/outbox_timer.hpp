@@ -24,8 +24,8 @@ struct Due {
   MessagePtr message{};  // with Lane::stored: null until OutboxTimer::claim() has chosen one
   std::any what{};       // with other lanes: FiredTimer::what
   std::vector<std::string> destinations{};  // the names whose slots it holds in Destinations
-  // Whether it holds a permit of its limited queue, and whether a request has been sent under that permit.
-  bool has_permit = false, has_used_permit = false;
+  // Whether it holds a permit of its limited queue, and whether its request has been let through to the receiver.
+  bool has_permit = false, has_started = false;
   Millis pause{};  // with DueEnd::failed: the delay before the next attempt; 0: the usual backoff
 };
 
@@ -84,7 +84,7 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
   struct NextMessage {
     Instant at = never;
     MessagePtr message{};           // null: the alarm
-    bool has_paused = false;        // a message was skipped because its path is paused
+    bool has_paused = false;        // a message was skipped because its path or queue is paused
     bool has_other_queues = false;  // a message of another queue could also be sent, now or later
 
     [[nodiscard]] std::string_view queue() const { return message ? message->queue : alarm_queue; }

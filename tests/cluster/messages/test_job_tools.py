@@ -80,7 +80,7 @@ class Tools:
 
     def test_a_paused_path_waits_at_all_members_and_keeps_its_order(self):
         self.ringside("messages", "--pause", "/held/*")
-        self.assertEqual(call(self.b, "GET", "/v1/pauses").json(), {"paths": ["/held/*"]})
+        self.assertEqual(call(self.b, "GET", "/v1/pauses").json(), {"paths": ["/held/*"], "queues": []})
         keys = {host: self.key(host) for host in (self.a, self.b)}
         for host, key in keys.items():
             wait_until(lambda: "/held/*" in str(host.get("/v1/self").json()["warnings"]), CENSUS_SECONDS, "the member warns of the pause")
@@ -184,7 +184,7 @@ class Restarts(OwnMembers):
         self.assertEqual(run("state", "copy", store_of(self.folder), copy := f"file:{self.folder}/copy.db")[0], 0)
         self.start("b", store=copy)
         wait_until(lambda: "1 message is due" in self.ringside("status"), CENSUS_SECONDS, "the status warns of the alarm", pause=1)
-        self.assertEqual(call(self.a, "GET", "/v1/pauses").json(), {"paths": ["/late"]})
+        self.assertEqual(call(self.a, "GET", "/v1/pauses").json(), {"paths": ["/late"], "queues": []})
 
     def test_all_calls_work_before_any_app_listens(self):
         self.start()

@@ -405,8 +405,9 @@ TEST_CASE("every documented status of the API's own pages is produced by a sampl
     // The owner's worker serves the state of keys, not api::handle: tests/cluster/keys/test_state.py.
     if (is_forwarding(path) || path.starts_with("/v1/state") || path == "/v1/alarms") continue;
     if (path.starts_with("/v1/send/") || path.starts_with("/v1/messages")) continue;  // likewise
-    if (path.starts_with("/v1/stream") || path.starts_with("/v1/pauses")) continue;   // likewise
-    if (path.starts_with("/v1/items") || path.starts_with("/v1/steps")) continue;     // likewise
+    if (path.starts_with("/v1/stream") || path.starts_with("/v1/pauses") || path == "/v1/queues")
+      continue;                                                                    // likewise
+    if (path.starts_with("/v1/items") || path.starts_with("/v1/steps")) continue;  // likewise
     if (path == "/v1/effects") continue;            // likewise: tests/cluster/keys/test_effects.py
     if (path == "/v1/scatter") continue;            // likewise: tests/cluster/api/test_scatter.py
     if (path.starts_with("/v1/sockets")) continue;  // likewise: tests/cluster/sockets/test_api.py

@@ -20,7 +20,7 @@ const std::vector<std::string> names{
     "call",       "route",  "status",    "wait",    "drain",      "leave",    "evict",   "join",
     "partitions", "reload", "log-level", "top",     "simulate",   "keygen",   "keyring", "token",
     "cert",       "echo",   "validate",  "config",  "completion", "version",  "labels",  "weight",
-    "logs",       "debug",  "bench",     "ask",     "send",       "messages", "inspect"};
+    "logs",       "debug",  "bench",     "ask",     "send",       "messages", "inspect", "queues"};
 
 }  // namespace
 
