@@ -47,6 +47,9 @@ void Clients::meet_faults() {
     }
     if (plan_.has(Work::state_calls)) begin_at(fault.at - calls_lead(), 3, &Clients::keep_calling);
     for (const auto& feature : cluster_.feature_work()) feature->meet(fault);
+    if (plan_.has(Work::jobs))
+      for (const auto story : {&Clients::limit_concurrency, &Clients::limit_rate})
+        begin_at(fault.at - 2s, 1, story);
     follows_failure |= !fault.is_planned();
     if (follows_failure) continue;  // the remaining stories check only what a planned change promises
     if (plan_.has(Work::jobs))
@@ -67,6 +70,8 @@ void Clients::make_load() {
   if (plan_.has_only_sockets) return sleep(Plan::load_ends - now());
   meet_faults();
   if (plan_.faults.empty() && plan_.has(Work::timed_messages)) begin_at(now(), 1, &Clients::cancel_when_due);
+  if (plan_.has(Work::jobs))
+    for (const auto story : {&Clients::limit_concurrency, &Clients::limit_rate}) begin_at(now(), 1, story);
   for (const auto& feature : cluster_.feature_work()) feature->prepare_plan_keys();
 
   struct Choice {

@@ -107,6 +107,8 @@ class Clients {
   void exhaust_job(const std::string& key);
   void compensate_job(const std::string& key);
   void limit_job(const std::string& key);
+  void limit_concurrency(const std::string& key);
+  void limit_rate(const std::string& key);
   void pause_path(const std::string& key);
   void watch_and_leave(const std::string& key);
 

@@ -22,6 +22,7 @@ constexpr std::string_view configuration = R"(
 listen: {api: ["0.0.0.0:7600"], ingress: ["0.0.0.0:8080"], telemetry: ["0.0.0.0:9100"]}
 net: {io: epoll}
 security: {insecure: true}
+queues: [{match: "few:*", concurrency: 2}, {match: "slow:*", rate: 2/1s}]
 routes:
   - {match: "/keys/{key}/**", key: "{key}"}
   - {match: "/abort/{key}/**", key: "{key}", abort: true}

@@ -25,6 +25,30 @@ bool has_dead(Cluster& cluster, const std::string& key) {
   return outbox && outbox->dead > 0;
 }
 
+// The queues few:* have this concurrency, and slow:* this time between two jobs (cluster.cpp).
+constexpr std::size_t few_at_once = 2, limited_jobs = 20;
+constexpr Duration slow_interval = 500ms, limited_jobs_time = 30s;
+
+// The finished runs of the keys that begin with this prefix, in the order in which they began.
+std::vector<Span> finished_runs(History& history, const std::string& prefix) {
+  std::vector<Span> found;
+  for (const Run& run : history.runs)
+    if (const Operation& operation = history.operation(run.operation);
+        run.status != 0 && operation.kind == Operation::Kind::message && operation.key.starts_with(prefix))
+      found.push_back(run.span);
+  return found;
+}
+
+// Counts the members that are hit by such faults during the span, or shortly before it. Each fault counts one more, for
+// the members that it has cut off from those.
+std::size_t members_hit(const History& history, Span span, const std::function<bool(const Fault&)>& is_such) {
+  std::size_t count = 0;
+  for (const History::Played& each : history.faults)
+    if (is_such(each.fault) && span.overlaps({each.span.begin, each.span.end + healing_time}))
+      count += 1 + each.fault.members.count();
+  return count;
+}
+
 // 02:30 in Berlin, by the rule of the EU and without tzdata. That time is skipped in March, and occurs twice in October.
 Duration half_past_two(std::chrono::sys_days day) {
   using namespace std::chrono;
@@ -119,6 +143,55 @@ void Clients::limit_job(const std::string& key) {
   sleep(15s);
   if (!history_.has_failure({job.began, now()}))
     job.promise = is_too_slow ? Operation::Promise::never_arrives : promise;
+}
+
+// Planned changes never let a queue exceed its concurrency. A failure may add the limit once for each member that it hits.
+void Clients::limit_concurrency(const std::string& key) {
+  const Time began = now();
+  for (std::size_t i = 0; i < limited_jobs; ++i)
+    start([this, key, i] {
+      send_job(key + "-" + std::to_string(i), {.takes = between(rng_, 100ms, 800ms)},
+               {{"ringside-queue", "few:" + key}});
+    });
+  sleep(limited_jobs_time);
+  const std::vector<Span> runs = finished_runs(history_, key + "-");
+  if (runs.size() < limited_jobs && history_.is_calm({began, now()}))
+    report("queue_stalled", key, "only " + std::to_string(runs.size()) + " of its jobs have run");
+  for (const Span run : runs) {
+    const auto at_once = static_cast<std::size_t>(std::ranges::count_if(
+        runs, [&](Span other) { return other.begin <= run.begin && run.begin < other.end; }));
+    const std::size_t failed = members_hit(history_, {began, run.end}, std::not_fn(&Fault::is_planned));
+    if (at_once > few_at_once * (1 + failed))
+      return report("queue_limit", key,
+                    std::to_string(at_once) + " jobs ran at once at " + seconds(run.begin));
+  }
+}
+
+// Each member may have saved up one permit, and each new owner of the queue grants one at once. Failures other than kills
+// can hold up jobs that have started, which then reach the app together.
+void Clients::limit_rate(const std::string& key) {
+  const Time began = now();
+  for (std::size_t i = 0; i < limited_jobs; ++i)
+    start([this, key, i] {
+      send(history_.add({Operation::Kind::message, key + "-" + std::to_string(i)}),
+           {{"ringside-queue", "slow:" + key}});
+    });
+  sleep(limited_jobs_time);
+  const Span span{began, now()};
+  const std::vector<Span> runs = finished_runs(history_, key + "-");
+  if (runs.size() < limited_jobs && history_.is_calm(span))
+    report("queue_stalled", key, "only " + std::to_string(runs.size()) + " of its jobs have run");
+  if (history_.has_fault(
+          span, [](const Fault& fault) { return !fault.is_planned() && fault.kind != Fault::Kind::kill; }))
+    return;
+  const std::size_t extra =
+      1 + most_members + 2 * members_hit(history_, span, [](const Fault&) { return true; });
+  for (std::size_t first = 0; first < runs.size(); ++first)
+    for (std::size_t last = first + extra; last < runs.size(); ++last)
+      if (const Duration time = runs[last].begin - runs[first].begin;
+          last - first > extra + static_cast<std::size_t>(time / slow_interval))
+        return report("queue_limit", key,
+                      std::to_string(last - first + 1) + " jobs began within " + seconds(time));
 }
 
 void Clients::pause_path(const std::string& key) {
