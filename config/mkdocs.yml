@@ -70,6 +70,7 @@ nav:
       - how-to/presence.md
       - how-to/socket-clients.md
       - how-to/workflows.md
+      - how-to/queue-limits.md
       - how-to/idempotency.md
       - how-to/stored-state.md
       - how-to/erasure.md
