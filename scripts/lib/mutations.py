@@ -270,6 +270,14 @@ ITEM_MUTATIONS = [
     ("a turn conflicts with the items of its own nested call", "../items/model/items.cpp", "callers_after(*after, *draft.commit);", "{};"),
 ]
 
+# Faults in fair queueing and in the limits of queues.
+QUEUE_MUTATIONS = [
+    ("the app's slots ignore which queue a job is in", "../messages/model/job_slots.cpp", "entry.queue_ = queue;", "entry.queue_ = {};"),
+    ("one queue may take all of the app's slots", "../messages/model/job_slots.cpp", "all - headroom, 1,", "all, 1,"),
+    ("a queue gets one permit too many", "../messages/model/permit_issuer.cpp", "queue.held < limit.concurrency", "queue.held <= limit.concurrency"),
+    ("permits ignore the rate", "../messages/model/permit_issuer.cpp", "if (next_permit() > now) return schedule(at, next_permit());", ""),
+]
+
 
 def run(command, **options):
     return subprocess.run([str(c) for c in command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
@@ -346,7 +354,7 @@ def main():
         for mutation in mutations:
             planted_in(folder, mutation)
     for mutation in (STATE_MUTATIONS + PLACEMENT_MUTATIONS + HANDOVER_MUTATIONS + MESSAGE_MUTATIONS + SILENCE_MUTATIONS + SOCKET_MUTATIONS
-                     + ITEM_MUTATIONS):
+                     + ITEM_MUTATIONS + QUEUE_MUTATIONS):
         planted_in("daemon/keys", mutation)
     if options.fit:
         return

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Does the simulator find what is wrong? Plants the faults of keyed state, placement, messages, sockets, items and steps
+"""Does the simulator find what is wrong? Plants the faults of keyed state, placement, messages, sockets, items, steps and queues
 (scripts/lib/mutations.py) and those of the random tester in a copy of the sources below the build folder. Fails if it misses one.
 
 All faults are compiled into one program, and the environment variable PLANTED_FAULT selects one of them.
@@ -15,11 +15,12 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path += [str(ROOT / "scripts" / "lib"), str(ROOT)]
 from mutations import (BUILDS, HANDOVER_MUTATIONS, ITEM_MUTATIONS, MESSAGE_MUTATIONS, PLACEMENT_MUTATIONS,  # noqa: E402
-                       SILENCE_MUTATIONS, SOCKET_MUTATIONS, STATE_MUTATIONS, build, copy_sources, run)
+                       QUEUE_MUTATIONS, SILENCE_MUTATIONS, SOCKET_MUTATIONS, STATE_MUTATIONS, build, copy_sources, run)
 from tests.monkey import planted as monkey  # noqa: E402
 
 FAULTS = [*STATE_MUTATIONS, *PLACEMENT_MUTATIONS, *MESSAGE_MUTATIONS, *HANDOVER_MUTATIONS, *SILENCE_MUTATIONS, *SOCKET_MUTATIONS]
-TITLES = [*(title for title, *_ in FAULTS), *monkey.FAULTS, *(title for title, *_ in ITEM_MUTATIONS)]
+LATER_FAULTS = [*ITEM_MUTATIONS, *QUEUE_MUTATIONS]  # numbered after those of the random tester
+TITLES = [*(title for title, *_ in FAULTS), *monkey.FAULTS, *(title for title, *_ in LATER_FAULTS)]
 OPTIONS = {title: option for option, faults in (("--sockets", SOCKET_MUTATIONS), ("--items", ITEM_MUTATIONS)) for title, *_ in faults}
 BEYOND_REACH = {"a request that ends changes the table without the lock":
                 "a data race, and simulated threads switch only at locks; tests/monkey/planted.py finds it"}
@@ -35,7 +36,7 @@ def function_around(text, place):
 def planted_files():
     """The text of each file that has faults, by its path from the root. A function has a copy of its body for each of its faults."""
     variants = collections.defaultdict(str)
-    for title, name, there, planted in [*FAULTS, *ITEM_MUTATIONS]:
+    for title, name, there, planted in [*FAULTS, *LATER_FAULTS]:
         number = TITLES.index(title) + 1
         path = os.path.normpath(f"daemon/keys/{name}")
         text = (ROOT / path).read_text()
