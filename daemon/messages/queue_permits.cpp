@@ -97,7 +97,10 @@ void QueuePermits::step() {
   output.wake_at == never ? timer_.cancel() : timer_.at(output.wake_at);
   for (const auto& [to, batch] : output.batches) send(to, batch);
   for (const auto& [queue, count] : output.granted) hand_out(queue, static_cast<std::size_t>(count), true);
-  for (const std::string& queue : unlimited) hand_out(queue, waiting_.at(queue).size(), false);
+  for (const std::string& queue : unlimited)
+    if (const auto line = waiting_.find(queue);
+        line != waiting_.end())  // the grants may have served everyone
+      hand_out(queue, line->second.size(), false);
 }
 
 void QueuePermits::send(const std::string& to, const PermitBatch& batch) {

@@ -95,7 +95,7 @@ Delivery::Delivery(Scheduler& scheduler, worker::Context& context)
     : row(context),
       scheduler_(scheduler),
       exchange_(context, *this),
-      retry_timer_(context.timers, [this] { scheduler_.send_if_ours(*this); }) {}
+      retry_timer_(context.timers, [this] { finish(); }) {}
 
 void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResult&)> then,
                     std::string_view field) {
@@ -131,13 +131,16 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
 // A message only counts as started once its request has got this far. Otherwise a stalled app would collect the requests
 // of a queue with a rate, and then get them all at once.
 void Delivery::admitted() {
-  if (on_result_ && due.message && !std::exchange(due.has_started, true)) {
-    if (!due.message->is_alarm()) scheduler_.node_.meter_start(due.queue, Clock::now());
-    if (due.has_permit) scheduler_.permits_.started(due.queue);
-  }
+  if (on_result_ && due.message) count_as_started();
   if (backlog_ == nullptr) return;
   std::exchange(backlog_, nullptr)->release(due.queue);
   scheduler_.start_due_deliveries_soon();
+}
+
+void Delivery::count_as_started() {
+  if (std::exchange(due.has_started, true)) return;
+  if (!due.message->is_alarm()) scheduler_.node_.meter_start(due.queue, Clock::now());
+  if (due.has_permit) scheduler_.permits_.started(due.queue);
 }
 
 void Delivery::send_reply(const http::ResponseHead& head, bool end) {
@@ -230,6 +233,7 @@ void Scheduler::on_ring() {
 void Scheduler::drain(std::function<void()> on_idle) {
   on_idle_ = std::move(on_idle);
   permits_.drain();
+  if (waiting() > 0) start_due_deliveries_soon();
   for (Delivery& delivery : deliveries_)
     if (delivery.retry_timer_.pending()) delivery.retry_timer_.after({});
 }
@@ -326,9 +330,12 @@ void Scheduler::start_due_deliveries_soon() {
 }
 
 void Scheduler::start_due_deliveries() {
-  if (on_idle_ && idle()) on_idle_();
-  if (on_idle_) return;
   const Now now = service_.now();
+  if (on_idle_) {
+    start_queued(now);  // sends nothing any more, but returns the permits of the waiting messages
+    if (idle()) on_idle_();
+    return;
+  }
   Instant wake_at = never;
   for (const Lane lane : keys::lanes)
     wake_at = std::min(wake_at, lane == Lane::stored ? start_messages(now) : start_timers(lane, now));
@@ -362,10 +369,20 @@ Backlog& Scheduler::backlog_of(std::string_view queue) {
   return queue.empty() ? unknown_queues_ : queue.starts_with(own_queue_prefix) ? own_queues_ : app_queues_;
 }
 
+bool Scheduler::lacks_permit(const Due& due) {
+  return !due.has_permit && permits_.is_limited(due.queue) && &backlog_of(due.queue) == &app_queues_;
+}
+
+// The app's queues leave some room for alarms and the other queues of ringside itself.
+bool Scheduler::has_room_for_message(const Backlog* from) const {
+  const std::size_t reserved = from == &app_queues_ ? limits::jobs_at_once : 0;
+  return in_flight_.of(keys::Lane::stored) + reserved < limits::deliveries_in_flight;
+}
+
 void Scheduler::start_or_queue(Due due, Now now) {
   Backlog& backlog = backlog_of(due.queue);
-  const bool needs_permit = &backlog == &app_queues_ && permits_.is_limited(due.queue);
-  if (!needs_permit && has_room_for_message() && backlog.try_start(due.queue))
+  const bool needs_permit = lacks_permit(due);
+  if (!needs_permit && has_room_for_message(&backlog) && backlog.try_start(due.queue))
     return deliver(Lane::stored, &backlog, std::move(due), now);
   if (!backlog.admit(due.queue))
     return service_.with_key(
@@ -377,17 +394,17 @@ void Scheduler::start_or_queue(Due due, Now now) {
 void Scheduler::start_queued(Now now) {
   for (bool has_started = true; std::exchange(has_started, false);) {
     for (Backlog* backlog : {&own_queues_, &unknown_queues_, &app_queues_}) {
-      auto due = has_room_for_message() ? backlog->pop() : std::nullopt;
+      auto due = has_room_for_message(backlog) ? backlog->pop() : std::nullopt;
       if (!due) continue;
       has_started = true;
-      if (backlog != &app_queues_ || due->has_permit || !permits_.is_limited(due->queue)) {
+      if (!lacks_permit(*due)) {
         deliver(Lane::stored, backlog, std::move(*due), now);
       } else {  // a reload has limited the queue in the meantime
         backlog->release(due->queue);
         start_or_queue(std::move(*due), now);
       }
     }
-    if (auto due = has_room_for_message() ? destinations_.resume() : std::nullopt) {
+    if (auto due = has_room_for_message(nullptr) ? destinations_.resume() : std::nullopt) {
       has_started = true;
       deliver(Lane::stored, nullptr, std::move(*due), now);
     }
@@ -420,7 +437,7 @@ void Scheduler::send_if_ours(Delivery& delivery) {
 // --- messages
 
 // Reads the key's row and sends its next message. A message that has waited for its destination may have been
-// cancelled or paused in the meantime. The row is opened for a change, so that nothing is sent while the
+// cancelled, paused or limited in the meantime. The row is opened for a change, so that nothing is sent while the
 // store would be unable to record the result.
 void Scheduler::read_row_and_send(Delivery& delivery) {
   Due& due = delivery.due;
@@ -439,7 +456,8 @@ void Scheduler::read_row_and_send(Delivery& delivery) {
       delivery.release_permit();
       return delivery.release();
     }
-    if (has_waited && (!has_message(delivery.snapshot, due.message->id) || node_.paused()->has(*due.message)))
+    if (has_waited && (!has_message(delivery.snapshot, due.message->id) ||
+                       node_.paused()->has(*due.message) || lacks_permit(due)))
       return delivery.finish();
     due.message->receiver == due.key ? begin_attempt(delivery) : take_destination_slots(delivery);
   };
@@ -451,6 +469,9 @@ void Scheduler::read_row_and_send(Delivery& delivery) {
 void Scheduler::take_destination_slots(Delivery& delivery) {
   const std::string_view member = worker::place_of(context_, delivery.due.message->receiver).member.address;
   const bool is_local = member == context_.self_address;
+  // A member only gets a queue's next permit once it has used the last, and one hung key must not stop the whole queue.
+  if (delivery.due.has_permit && destinations_.is_busy(delivery.due.message->receiver))
+    delivery.count_as_started();
   using enum Destinations::Taken;
   const auto taken = destinations_.take(delivery.due, is_local ? std::string_view() : member);
   if (taken == waits) return delivery.release();
@@ -459,14 +480,10 @@ void Scheduler::take_destination_slots(Delivery& delivery) {
   begin_attempt(delivery);
 }
 
-// A busy receiver hasn't run the message, so there is nothing to store. The delivery lets others use its slots meanwhile.
+// A busy receiver hasn't run the message, so there is nothing to store, and the message just rejoins its queue. The
+// delivery keeps its slots during the backoff. Otherwise each refusal would start another delivery to the same receiver.
 void Scheduler::retry_later(Delivery& delivery) {
-  delivery.admitted();
-  destinations_.release(delivery.due);
-  start_due_deliveries_soon();
-  const Millis pause = on_idle_ ? Millis::zero() : with_jitter(backoff_after(1), context_.rng);
-  delivery.began_at_ = service_.now().wall + pause;
-  delivery.retry_timer_.after(pause);
+  delivery.retry_timer_.after(on_idle_ ? Millis::zero() : with_jitter(backoff_after(1), context_.rng));
 }
 
 // Whether the message was already due before its key moved to this member. If so, it may have crashed the

@@ -62,7 +62,8 @@ class Delivery final : worker::Downstream {
   void send_reply_end(const http::Trailers&) override;
   void abort_reply() override { post_result(); }
   void more_body() override { exchange_.send_body(unsent_body_); }
-  void post_result();  // schedules the call of `on_result_`
+  void post_result();       // schedules the call of `on_result_`
+  void count_as_started();  // for the rate of its queue
   void release_permit();
   void release();  // makes the object available for the next timer
 
@@ -116,9 +117,9 @@ class Scheduler {
   void start_due_deliveries();
   [[nodiscard]] Instant start_messages(Now);  // these two return when they need to be called again
   [[nodiscard]] Instant start_timers(keys::Lane, Now);
-  [[nodiscard]] bool has_room_for_message() const {
-    return in_flight_.of(keys::Lane::stored) < limits::deliveries_in_flight;
-  }
+  [[nodiscard]] bool has_room_for_message(
+      const Backlog* from) const;  // null: it has waited for its destination
+  [[nodiscard]] bool lacks_permit(const Due&);
   [[nodiscard]] std::size_t waiting() const {  // the due messages that this member has yet to send
     return app_queues_.size() + own_queues_.size() + unknown_queues_.size() + destinations_.waiting();
   }

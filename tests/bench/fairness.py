@@ -152,7 +152,7 @@ def main():
     options = parser.parse_args()
     with contextlib.ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="ringside-bench-"))
-        store = stack.enter_context(Postgres()).url if options.store == "postgres" else f"file:{folder}/state.db"
+        store = stack.enter_context(Postgres()).store() if options.store == "postgres" else f"file:{folder}/state.db"
         app = stack.enter_context(App())
         threading.Thread(target=app.serve_forever, daemon=True).start()
         cluster = stack.enter_context(Cluster(options.binary or options.build / "ringside", folder))

@@ -3,11 +3,12 @@
 namespace ringside::messages {
 
 bool Backlog::admit(std::string_view queue) {
-  if (size_ == capacity_ && !lengths_.contains(queue)) return false;
+  if (size_ >= 2 * capacity_ && !lengths_.contains(queue)) return false;
   auto at = lengths_.find(queue);
   if (at == lengths_.end()) at = lengths_.emplace(queue, Length()).first;
   Length& length = at->second;
-  if (!length.reopens_at && length.places >= capacity_ - size_) length.reopens_at = length.places / 2;
+  if (!length.reopens_at && length.places > 0 && length.places + size_ >= capacity_)
+    length.reopens_at = length.places / 2;
   if (length.reopens_at) return false;
   ++length.places;
   ++size_;

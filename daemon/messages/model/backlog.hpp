@@ -27,6 +27,7 @@ class Backlog {
   // A queue can only grow while it is shorter than the free space, so there is always room for the others (Choudhury and
   // Hahne, "Dynamic Queue Length Thresholds for Shared-Memory Packet Switches", 1998). A queue that has overflowed stays
   // full until it has shrunk by half, so that new messages don't keep overtaking those that were left in the store.
+  // Limited queues can keep their places for hours, so a queue's first entry may exceed the capacity, up to twice.
   [[nodiscard]] bool admit(std::string_view queue);
   [[nodiscard]] bool is_full(std::string_view queue) const;
   void push(Due);  // requires an earlier admit()

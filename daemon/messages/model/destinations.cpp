@@ -69,6 +69,10 @@ void Destinations::release(Due& due) {
   due.destinations.clear();
 }
 
+bool Destinations::is_busy(const std::string& key) const {
+  return by_name_.contains(key_prefix + key);
+}
+
 std::optional<Due> Destinations::resume() {
   if (resumed_.empty()) return std::nullopt;
   std::optional<Due> due = std::move(resumed_.front());

@@ -31,6 +31,8 @@ class Destinations {
   void release(Due&);  // returns the delivery's slots, and passes them on to waiting deliveries
 
   [[nodiscard]] std::optional<Due> resume();
+  [[nodiscard]] bool is_busy(
+      const std::string& key) const;  // whether a delivery has or awaits a slot of the key
   [[nodiscard]] std::size_t waiting() const { return waiting_; }
 
  private:

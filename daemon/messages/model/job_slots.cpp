@@ -8,7 +8,7 @@ namespace ringside::messages {
 
 FairLimits job_limits(int max_concurrency) {
   if (max_concurrency == 0) return {.slots = limits::jobs_at_once, .reserve = limits::queue_reserve};
-  const auto all = static_cast<std::size_t>(max_concurrency), headroom = std::max<std::size_t>(1, all / 4);
+  const auto all = static_cast<std::size_t>(max_concurrency), headroom = (all + 3) / 4;
   return {.slots = std::clamp<std::size_t>(all - headroom, 1, limits::jobs_at_once),
           .reserve = std::min(headroom - 1, limits::queue_reserve)};
 }

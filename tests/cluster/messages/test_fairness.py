@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from senders import PATIENT, OwnMembers, call, respond, send
+from senders import PATIENT, Hold, OwnMembers, call, respond, send
 from stores import slice_of
 from support import metric
 
@@ -144,6 +144,18 @@ class Backlogs(OwnMembers):
         self.gate.let_finish(128)
         self.wait_begun(128)
         self.assertEqual(self.gate.most, {"a": 64})
+
+    def test_an_overloaded_member_holds_up_only_the_jobs_for_itself(self):
+        self.start("a", *PATIENT)
+        self.restart(b := self.add("b", "--forward-in-flight", "1", *PATIENT))
+        hold = Hold(self)
+        self.in_background(self.post, self.key(b, handler=hold))
+        hold.arrived()
+        for _ in range(80):
+            self.fan_out(self.key(self.a), [self.key(b) for _ in range(16)])
+        self.wait(lambda: metric(b, 'ringside_errors_total{executed="no"}') >= 1000, "the member has refused many deliveries")
+        self.sent(send(self.a, self.key(self.a), path="/code"))
+        self.wait_path("/code")
 
     def test_jobs_that_time_out_while_they_wait_are_not_written_again(self):
         _, b = self.start("ab", "--app-max-concurrency", "2", *PATIENT)

@@ -133,6 +133,27 @@ class Stable(Limited):
         self.wait(lambda: queues(self.a)["q"]["oldest_due_seconds"] >= 4, "the jobs have waited")
         self.assertGreater(queues(self.a)["q"]["due"], 25)  # a few were already on their way
 
+    def test_a_reload_limits_jobs_that_are_waiting_for_their_receiver(self):
+        self.start_with("a", "[]")
+        hold = Hold(self)
+        receiver = self.key(handler=hold)
+        for _ in range(40):
+            self.assertEqual(self.turn(self.key(), respond({"send": receiver, "path": "/q"})).status, 200)
+        hold.arrived()
+        self.reload("[{match: q, rate: 1/1h}]")
+        hold.release()
+        self.wait(lambda: (queue := queues(self.a)["q"])["due"] == 0 or queue["oldest_due_seconds"] >= 4, "the jobs have waited")
+        self.assertGreater(queues(self.a)["q"]["due"], 25)  # eight were already on their way
+
+    def test_a_key_that_hangs_does_not_stop_a_queue_with_a_rate(self):
+        self.start_with("a", "[{match: q, rate: 9/1s}]")
+        hold, jobs = Hold(self), Jobs()
+        receiver = self.key(handler=hold)
+        for _ in range(12):
+            self.assertEqual(self.turn(self.key(), respond({"send": receiver, "path": "/q", "timeout": "1h"})).status, 200)
+        self.enqueue("q", jobs, 1)
+        self.wait(lambda: jobs.done, "the job for another key has run")
+
     def test_a_429_pauses_a_limited_queue_on_all_members(self):
         self.start_with("abc", '[{match: "api:*", concurrency: 1}]')
         jobs, other = Jobs(), Jobs()

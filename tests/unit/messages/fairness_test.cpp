@@ -48,8 +48,10 @@ TEST_CASE("a backlog's memory is limited, and a full queue always leaves room fo
   CHECK(fill(backlog, "a") == 50);
   CHECK(fill(backlog, "b") == 25);
   CHECK((backlog.is_full("a") && !backlog.is_full("c")));
+  for (int i = 0; backlog.size() < 100; ++i) fill(backlog, "some" + std::to_string(i));
+  CHECK(fill(backlog, "code") == 1);
   for (int i = 0; i < 200; ++i) fill(backlog, "many" + std::to_string(i));
-  CHECK(backlog.size() == 100);
+  CHECK(backlog.size() == 200);
 }
 
 TEST_CASE("a queue that has overflowed asks for a sweep once it has shrunk by half") {
@@ -119,7 +121,7 @@ TEST_CASE("the deliveries that wait for all receivers together are limited, exce
 
 TEST_CASE("jobs leave a quarter of the app's slots free, and other queues all but one of those") {
   const auto [app, slots, reserve] = GENERATE(table<int, std::size_t, std::size_t>(
-      {{0, 64, 8}, {1, 1, 0}, {2, 1, 0}, {4, 3, 0}, {8, 6, 1}, {20, 15, 4}, {1000, 64, 8}}));
+      {{0, 64, 8}, {1, 1, 0}, {2, 1, 0}, {4, 3, 0}, {5, 3, 1}, {8, 6, 1}, {20, 15, 4}, {1000, 64, 8}}));
   CHECK((job_limits(app).slots == slots && job_limits(app).reserve == reserve));
 }
 
