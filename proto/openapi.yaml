@@ -3062,6 +3062,7 @@ components:
         - app_down
         - app_error
         - app_ended
+        - deadline_passed
         - effect_refused
         - draining
         - name_conflict

@@ -155,6 +155,8 @@ constexpr CodeRow table[] = {
      "Check the app's log to find out why. Only retry if it is safe to run the request twice.", maybe, 0},
     {Code::app_ended, "app_ended", 502, "The app crashed or exited while it was handling a job or an alarm",
      "Check the app's log to find out why.", maybe, 0},
+    {Code::deadline_passed, "deadline_passed", 410, "A job's deadline passed before the job could start",
+     "Find out why the job waited or failed for so long, or give it a later deadline.", no, 0},
     {Code::effect_refused, "effect_refused", 502,
      "The app's response asked for an effect that is malformed or was rejected",
      "None of the request's changes were stored. Fix the effect named in the error's detail field.", maybe,

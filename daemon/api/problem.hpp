@@ -49,6 +49,7 @@ enum class Code : std::uint8_t {
   app_down,
   app_error,
   app_ended,
+  deadline_passed,
   effect_refused,
   draining,
   name_conflict,

@@ -23,6 +23,7 @@ OwnResult result_of_error(std::string_view name) {
     case Code::not_owner: result.end = OwnResult::End::moved; [[fallthrough]];
     case Code::overloaded:
     case Code::key_queue_full: result.outcome = busy; break;
+    case Code::deadline_passed: result.outcome = expired; break;
     case Code::timeout: result.outcome = timed_out; break;
     case Code::app_error: result.outcome = closed; break;
     case Code::app_ended:
@@ -65,11 +66,10 @@ OwnResult result_of_grpc(std::string_view status) {
 
 std::optional<OwnResult> result_without_attempt(const Message& message, WallTime now) {
   if (message.is_premature(now)) return OwnResult{.cause = {}, .outcome = OwnResult::Outcome::premature};
-  if (now < message.deadline()) return std::nullopt;
-  return OwnResult{
-      .cause = std::string(deadline_cause),
-      .remedy = "find out why the message waited or failed for so long, or give it a later deadline",
-      .outcome = OwnResult::Outcome::expired};
+  // An earlier attempt may have succeeded without our knowing, and only the receiver can tell. The on_dead handler
+  // must not compensate for such a message.
+  if (now < message.deadline() || !message.options().on_dead.empty()) return std::nullopt;
+  return result_of_error(deadline_cause);
 }
 
 OwnResult result_of(const http::ResponseHead& head, const std::function<WallTime()>& now) {

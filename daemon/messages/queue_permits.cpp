@@ -37,8 +37,13 @@ PermitLimit QueuePermits::limit_of(std::string_view queue) const {
   return {limit->concurrency, limit->rate == 0 ? Duration() : Duration(limit->period) / limit->rate};
 }
 
+bool QueuePermits::is_revoked(const Due& due) const {
+  return due.has_permit &&
+         (due.limits_version != limits_version_ || broker_->is_paused(due.queue, Clock::now()));
+}
+
 void QueuePermits::acquire(Due due) {
-  if (!is_draining_) broker_->want(due.queue);
+  if (!on_idle_) broker_->want(due.queue);
   std::list<Due>& line = waiting_[due.queue];
   line.push_back(std::move(due));
   step_soon();
@@ -67,12 +72,15 @@ void QueuePermits::update_broker() {
     broker_->set_cluster(cluster_for_permits(view));
   else
     broker_.emplace(cluster_for_permits(view), view.started, std::bind_front(&QueuePermits::limit_of, this));
-  has_new_limits_ |= std::exchange(limits_, view.queue_limits) != view.queue_limits;
+  if (std::exchange(limits_, view.queue_limits) != view.queue_limits) {
+    has_new_limits_ = true;
+    ++limits_version_;
+  }
   step_soon();
 }
 
-void QueuePermits::drain() {
-  is_draining_ = true;
+void QueuePermits::drain(std::function<void()> on_idle) {
+  on_idle_ = std::move(on_idle);
   for (const auto& [queue, line] : waiting_) broker_->withdraw(queue);
   if (!waiting_.empty()) step_soon();
 }
@@ -101,6 +109,7 @@ void QueuePermits::step() {
     if (const auto line = waiting_.find(queue);
         line != waiting_.end())  // the grants may have served everyone
       hand_out(queue, line->second.size(), false);
+  if (on_idle_ && is_idle()) on_idle_();
 }
 
 void QueuePermits::send(const std::string& to, const PermitBatch& batch) {
@@ -128,6 +137,7 @@ void QueuePermits::hand_out(const std::string& queue, std::size_t count, bool ha
     line->second.pop_front();
     if (line->second.empty()) waiting_.erase(line);
     due.has_permit = has_permit;
+    due.limits_version = limits_version_;
     on_granted_(std::move(due));
   }
 }

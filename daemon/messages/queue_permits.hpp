@@ -25,6 +25,10 @@ class QueuePermits {
   [[nodiscard]] bool is_limited(std::string_view queue) const {
     return limits_ && config::find_queue_limit(limits_.get(), queue) != nullptr;
   }
+  // Whether the Due has a permit that it must return, because a 429 has paused its queue or the limits have changed.
+  [[nodiscard]] bool is_revoked(const Due&) const;
+  // Whether the queues' owners have been told about all released permits, or have failed to respond.
+  [[nodiscard]] bool is_idle() const { return !is_step_posted_ && calls_.empty(); }
   void acquire(Due);                       // requires is_limited(). The Dues of one queue keep their order
   void started(const std::string& queue);  // the request that has a permit is on its way to the app
   // Call once for each permit. `pause` is the Retry-After of a 429 response, which pauses the whole queue; 0: none.
@@ -32,7 +36,8 @@ class QueuePermits {
 
   // Call when the worker starts, and whenever the ring, the members or the configuration may have changed.
   void on_view();
-  void drain();  // the member is exiting, so ask for no more permits
+  // The member is exiting, so ask for no more permits. Calls `on_idle` each time that is_idle() becomes true.
+  void drain(std::function<void()> on_idle);
 
  private:
   struct BatchCall {
@@ -56,7 +61,9 @@ class QueuePermits {
   std::map<std::string, std::list<Due>, std::less<>>
       waiting_;                             // by queue; the caller of acquire() limits their number
   std::map<std::string, BatchCall> calls_;  // by the member's address
-  bool is_step_posted_ = false, has_new_limits_ = false, is_draining_ = false;
+  std::uint32_t limits_version_ = 0;
+  bool is_step_posted_ = false, has_new_limits_ = false;
+  std::function<void()> on_idle_;  // null: not draining
   net::Timer timer_{context_.timers, [this] { step(); }};
 };
 

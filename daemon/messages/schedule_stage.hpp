@@ -14,13 +14,19 @@ class ScheduleStage final : public worker::Stage {
  public:
   using Stage::Stage;
 
-  // Called when the request has its key's turn.
-  worker::Next on_app() override { return check_deadline(); }
+  // Called when the request has its key's turn, unless the key has a record of having handled the message.
+  worker::Next on_app() override {
+    is_unhandled_ = true;
+    return check_deadline();
+  }
 
   // Proceed ends a wait, such as the one for a slot at the app.
   worker::Next on_action(const forward::Action& action) override {
-    return std::holds_alternative<forward::Proceed>(action) ? check_deadline() : worker::Next::go;
+    return is_unhandled_ && std::holds_alternative<forward::Proceed>(action) ? check_deadline()
+                                                                             : worker::Next::go;
   }
+
+  void on_end() override { is_unhandled_ = false; }
 
   void on_send(worker::UpstreamHead& head) override {
     const keys::RepeatId id = keys::parse_repeat_id(request_.metadata.delivery).value_or(keys::RepeatId());
@@ -34,16 +40,16 @@ class ScheduleStage final : public worker::Stage {
   }
 
  private:
-  // `overloaded` doesn't count as an attempt. The sender then finds that the deadline has passed, and drops
-  // the message. An attempt that has already reached the app may finish.
+  // An attempt that has already reached the app may finish.
   worker::Next check_deadline() {
     const std::string_view time = request_.feature_field(start_by_field);
     if (time.empty() || forwarding_.routing().executed_maybe() ||
         context_.key_service->now().wall < WallTime(Millis(integer_or(time, 0))))
       return worker::Next::go;
-    return answer({api::Code::overloaded, "the message's deadline passed while it was waiting"});
+    return answer({api::Code::deadline_passed, "the message's deadline has passed"});
   }
 
+  bool is_unhandled_ = false;
   std::string scheduled_at_;
 };
 

@@ -95,7 +95,7 @@ Delivery::Delivery(Scheduler& scheduler, worker::Context& context)
     : row(context),
       scheduler_(scheduler),
       exchange_(context, *this),
-      retry_timer_(context.timers, [this] { finish(); }) {}
+      retry_timer_(context.timers, [this] { finish(DueEnd::postponed); }) {}
 
 void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResult&)> then,
                     std::string_view field) {
@@ -232,7 +232,7 @@ void Scheduler::on_ring() {
 
 void Scheduler::drain(std::function<void()> on_idle) {
   on_idle_ = std::move(on_idle);
-  permits_.drain();
+  permits_.drain([this] { start_due_deliveries_soon(); });
   if (waiting() > 0) start_due_deliveries_soon();
   for (Delivery& delivery : deliveries_)
     if (delivery.retry_timer_.pending()) delivery.retry_timer_.after({});
@@ -332,7 +332,7 @@ void Scheduler::start_due_deliveries_soon() {
 void Scheduler::start_due_deliveries() {
   const Now now = service_.now();
   if (on_idle_) {
-    start_queued(now);  // sends nothing any more, but returns the permits of the waiting messages
+    start_queued(now);  // delivers no more messages, but returns the permits of those that are waiting
     if (idle()) on_idle_();
     return;
   }
@@ -374,15 +374,15 @@ bool Scheduler::lacks_permit(const Due& due) {
 }
 
 // The app's queues leave some room for alarms and the other queues of ringside itself.
-bool Scheduler::has_room_for_message(const Backlog* from) const {
-  const std::size_t reserved = from == &app_queues_ ? limits::jobs_at_once : 0;
+bool Scheduler::has_room_for_message(const Backlog& from) const {
+  const std::size_t reserved = &from == &app_queues_ ? limits::jobs_at_once : 0;
   return in_flight_.of(keys::Lane::stored) + reserved < limits::deliveries_in_flight;
 }
 
 void Scheduler::start_or_queue(Due due, Now now) {
   Backlog& backlog = backlog_of(due.queue);
   const bool needs_permit = lacks_permit(due);
-  if (!needs_permit && has_room_for_message(&backlog) && backlog.try_start(due.queue))
+  if (!needs_permit && has_room_for_message(backlog) && backlog.try_start(due.queue))
     return deliver(Lane::stored, &backlog, std::move(due), now);
   if (!backlog.admit(due.queue))
     return service_.with_key(
@@ -394,7 +394,7 @@ void Scheduler::start_or_queue(Due due, Now now) {
 void Scheduler::start_queued(Now now) {
   for (bool has_started = true; std::exchange(has_started, false);) {
     for (Backlog* backlog : {&own_queues_, &unknown_queues_, &app_queues_}) {
-      auto due = has_room_for_message(backlog) ? backlog->pop() : std::nullopt;
+      auto due = has_room_for_message(*backlog) ? backlog->pop() : std::nullopt;
       if (!due) continue;
       has_started = true;
       if (!lacks_permit(*due)) {
@@ -404,7 +404,7 @@ void Scheduler::start_queued(Now now) {
         start_or_queue(std::move(*due), now);
       }
     }
-    if (auto due = has_room_for_message(nullptr) ? destinations_.resume() : std::nullopt) {
+    if (auto due = has_room_for_message(app_queues_) ? destinations_.resume() : std::nullopt) {
       has_started = true;
       deliver(Lane::stored, nullptr, std::move(*due), now);
     }
@@ -437,7 +437,7 @@ void Scheduler::send_if_ours(Delivery& delivery) {
 // --- messages
 
 // Reads the key's row and sends its next message. A message that has waited for its destination may have been
-// cancelled, paused or limited in the meantime. The row is opened for a change, so that nothing is sent while the
+// cancelled, paused, limited or throttled in the meantime. The row is opened for a change, so that nothing is sent while the
 // store would be unable to record the result.
 void Scheduler::read_row_and_send(Delivery& delivery) {
   Due& due = delivery.due;
@@ -457,7 +457,7 @@ void Scheduler::read_row_and_send(Delivery& delivery) {
       return delivery.release();
     }
     if (has_waited && (!has_message(delivery.snapshot, due.message->id) ||
-                       node_.paused()->has(*due.message) || lacks_permit(due)))
+                       node_.paused()->has(*due.message) || lacks_permit(due) || permits_.is_revoked(due)))
       return delivery.finish();
     due.message->receiver == due.key ? begin_attempt(delivery) : take_destination_slots(delivery);
   };
@@ -469,8 +469,8 @@ void Scheduler::read_row_and_send(Delivery& delivery) {
 void Scheduler::take_destination_slots(Delivery& delivery) {
   const std::string_view member = worker::place_of(context_, delivery.due.message->receiver).member.address;
   const bool is_local = member == context_.self_address;
-  // A member only gets a queue's next permit once it has used the last, and one hung key must not stop the whole queue.
-  if (delivery.due.has_permit && destinations_.is_busy(delivery.due.message->receiver))
+  // A member only gets a queue's next permit once it has used the last, and one hung key or member must not stop the whole queue.
+  if (delivery.due.has_permit && (!is_local || destinations_.is_busy(delivery.due.message->receiver)))
     delivery.count_as_started();
   using enum Destinations::Taken;
   const auto taken = destinations_.take(delivery.due, is_local ? std::string_view() : member);

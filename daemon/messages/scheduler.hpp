@@ -104,7 +104,9 @@ class Scheduler {
   void cut(worker::Cut);                  // aborts the selected kind of requests in flight
   // Stops starting deliveries. `on_idle` is called when all deliveries in flight have ended.
   void drain(std::function<void()> on_idle);
-  [[nodiscard]] bool idle() const { return spare_deliveries_.size() == deliveries_.size(); }
+  [[nodiscard]] bool idle() const {
+    return spare_deliveries_.size() == deliveries_.size() && permits_.is_idle();
+  }
 
  private:
   friend class Delivery;
@@ -117,8 +119,7 @@ class Scheduler {
   void start_due_deliveries();
   [[nodiscard]] Instant start_messages(Now);  // these two return when they need to be called again
   [[nodiscard]] Instant start_timers(keys::Lane, Now);
-  [[nodiscard]] bool has_room_for_message(
-      const Backlog* from) const;  // null: it has waited for its destination
+  [[nodiscard]] bool has_room_for_message(const Backlog& from) const;
   [[nodiscard]] bool lacks_permit(const Due&);
   [[nodiscard]] std::size_t waiting() const {  // the due messages that this member has yet to send
     return app_queues_.size() + own_queues_.size() + unknown_queues_.size() + destinations_.waiting();

@@ -114,6 +114,10 @@ void insert_message(const Message& message, store::PartRows& rows) {
                               store::millis(message.is_dead() ? WallTime{} : message.valid_from)});
 }
 
+// Continues a subquery for the messages of a row of ringside_state. A further condition must follow.
+const std::string own_messages_sql = " FROM ringside_messages AS own WHERE " + store::in_shard_sql +
+                                     "own.key = ringside_state.key AND own.slice = ringside_state.slice AND ";
+
 class MessageTables final : public store::PartTables {
  public:
   // SQLite doesn't need the index by slice, because only a few members share a file.
@@ -137,13 +141,10 @@ class MessageTables final : public store::PartTables {
   // Dead letters are only counted.
   [[nodiscard]] store::Answer<std::vector<keys::PartPtr>> load(
       store::Sql& db, const store::WantedParts& wanted) const override {
-    static const std::string
-        count_dead =
-            "SELECT key, (SELECT count(*) FROM ringside_messages AS own WHERE own.key = ringside_state.key "
-            "AND own.slice = ringside_state.slice AND " +
-            is_dead_sql + ") FROM ringside_state WHERE ",
-        select_pending = "SELECT " + message_table.column_names + " FROM ringside_messages WHERE " +
-                         is_pending_sql + " AND ";
+    static const std::string count_dead = "SELECT key, (SELECT count(*)" + own_messages_sql + is_dead_sql +
+                                          ") FROM ringside_state WHERE ",
+                             select_pending = "SELECT " + message_table.column_names +
+                                              " FROM ringside_messages WHERE " + is_pending_sql + " AND ";
     std::map<std::string, std::int64_t> dead;
     std::map<std::string, std::vector<MessagePtr>> pending;
     auto done = db.select_of_keys(count_dead, wanted.keys, [&](const store::ResultRow& row) {
@@ -200,10 +201,8 @@ const store::PartTables& tables() {
 std::string_view only_queue_sql() {
   static const std::string sql =
       "(SELECT CASE WHEN count(*) < 32 AND min(queue) = max(queue) THEN min(queue) ELSE '' END FROM (SELECT "
-      "queue FROM "
-      "ringside_messages AS own WHERE own.key = ringside_state.key AND own.slice = ringside_state.slice "
-      "AND " +
-      is_pending_sql + " LIMIT 32) AS queues)";
+      "queue" +
+      own_messages_sql + is_pending_sql + " LIMIT 32) AS queues)";
   return sql;
 }
 
@@ -245,10 +244,8 @@ store::Answer<MessageCounts> count_messages(store::Sql& db, const ring::Slices& 
                    });
   if (!done) return std::move(done).error();
   const store::ShardSql due{
-      "SELECT CAST(sum(count) AS bigint), min(next_message) FROM (SELECT next_message, (SELECT count(*) FROM "
-      "ringside_messages AS own WHERE own.key = ringside_state.key AND own.slice = ringside_state.slice "
-      "AND " +
-          is_pending_sql + " AND due <= $2) AS count FROM ringside_state",
+      "SELECT CAST(sum(count) AS bigint), min(next_message) FROM (SELECT next_message, (SELECT count(*)" +
+          own_messages_sql + is_pending_sql + " AND due <= $2) AS count FROM ringside_state",
       "next_message > 0 AND next_message <= $2 ORDER BY next_message LIMIT " +
           std::to_string(limits::counted_outboxes) + ") AS outboxes"};
   const store::ShardSql alarms{"SELECT count(*), min(alarm) FROM (SELECT alarm FROM ringside_state",

@@ -110,10 +110,10 @@ class Postgres final : public SqlStore {
     const auto slices = scan.after ? scan.slices : slices_with_alarms(scan, due);
     if (!slices) return slices.error();
     auto slices_by_shard = group_by_shard(*slices);
-    const std::string sql = "SELECT slice, key, " + due + ", " + std::string(scan.label) +
-                            " FROM ringside_state WHERE slice = ANY($1) AND " + due + " >= $2 AND " + due +
-                            " < $3 AND " + due + " > 0 AND (slice <> $4 OR (" + due +
-                            ", key) > ($5, $6)) ORDER BY slice, " + due + ", key LIMIT $7";
+    const std::string sql =
+        "SELECT slice, key, " + due + ", " + session_.with_slice_condition(std::string(scan.label)) +
+        " FROM ringside_state WHERE slice = ANY($1) AND " + due + " >= $2 AND " + due + " < $3 AND " + due +
+        " > 0 AND (slice <> $4 OR (" + due + ", key) > ($5, $6)) ORDER BY slice, " + due + ", key LIMIT $7";
     const auto [first, after] = scan.after.value_or(keys::AlarmScan::Position{});
     if (scan.after) {
       slices_by_shard.erase(slices_by_shard.begin(), slices_by_shard.lower_bound(session_.shard_of(first)));
@@ -217,7 +217,7 @@ class Postgres final : public SqlStore {
   Answer<void> select_of_keys(const std::string& sql, std::span<const std::string_view> keys,
                               const OnRow& on_row) override {
     const KeyArrays wanted(keys);
-    return run_query(sql + session_.slice_condition() + "key = ANY($2)",
+    return run_query(session_.with_slice_condition(sql) + session_.slice_condition() + "key = ANY($2)",
                      PgParameters::of(wanted.slices, wanted.texts), on_row);
   }
 
@@ -286,7 +286,8 @@ class Postgres final : public SqlStore {
                             const OnRow& on_row) {
     if (auto connected = connect(); !connected) return connected;
     const auto results = session_.run([&](PgConnection& to) {
-      to.send(sql.head + " WHERE " + session_.slice_condition() + sql.rest, parameters);
+      to.send(session_.with_slice_condition(sql.head) + " WHERE " + session_.slice_condition() + sql.rest,
+              parameters);
     });
     if (!results) return connection().is_retryable_conflict() ? Answer<void>() : failure_with_obstacle(shard);
     for (int i = 0; i < results->front().size(); ++i) on_row(PgRow(results->front(), i));

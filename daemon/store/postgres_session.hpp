@@ -16,6 +16,7 @@
 #include "daemon/store/citus.hpp"
 #include "daemon/store/postgres_connection.hpp"
 #include "daemon/store/schema.hpp"
+#include "daemon/store/sql.hpp"
 
 namespace ringside::store {
 
@@ -99,6 +100,11 @@ class PgSession {
   // Citus, which needs the slices to find the shards.
   [[nodiscard]] std::string slice_condition() const {
     return shards() == nullptr ? "" : "slice = ANY($1) AND ";
+  }
+  // Replaces in_shard_sql, if the statement has it, with slice_condition().
+  [[nodiscard]] std::string with_slice_condition(std::string sql) const {
+    const std::size_t at = sql.find(in_shard_sql);
+    return at == std::string::npos ? sql : sql.replace(at, in_shard_sql.size(), slice_condition());
   }
   // Returns the start of an upsert's ON CONFLICT clause for a table with this primary key column.
   [[nodiscard]] std::string on_conflict_sql(const std::string& column) const {

@@ -198,7 +198,7 @@ std::optional<Message> Message::next_repetition(WallTime now) const {
                                             : calendar::next_time(options().cron, from);
   Message next = retried(time ? *time : from + limits::timeout_max);
   next.id = keys::with_time(id, next.due);
-  next.set_valid_from(planned_at);
+  next.valid_from = planned_at - clock_tolerance(every != Millis::zero() ? every : next.due - last);
   if (!is_dead()) next.attempts = {};
   // Without its crashes, a schedule with a short deadline could crash the app forever and never back off.
   if (is_poisoned || has_expired) next.attempts.crashes = attempts.crashes;

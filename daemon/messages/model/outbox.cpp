@@ -91,7 +91,8 @@ void Outbox::add_or_replace_by_name(Message message, WallTime now) {
   if (message.name.empty()) return append(std::move(message), now);
   for (MessagePtr& former : messages) {
     if (!message.replaces(*former) || !message.repeats() || !former->repeats()) continue;
-    Message kept = former->with_current_zone_rules();
+    // A run that is due may be in flight, and would run twice if its id changed.
+    Message kept = former->due <= now ? *former : former->with_current_zone_rules();
     const bool continues = message.has_schedule_of(kept) && !kept.is_ahead_of_clock(now);
     if (!continues && kept.scheduled_at() > now && kept.failures == 0) break;
     if (kept.target != message.target) kept.attempts.lacks_handler = false;

@@ -177,7 +177,7 @@ void OutboxTimer::ended(const Due& due, DueEnd end, Now now) {
     backoff_ = {alarm, failures,
                 now.steady + (due.pause > Millis::zero() ? due.pause : backoff_after(failures))};
     cancel();
-  } else if (message && message->id == alarm_id(key().row.alarm)) {
+  } else if (end == DueEnd::goes_on && message && message->id == alarm_id(key().row.alarm)) {
     backoff_ = {message->id, 0, now.steady + limits::alarm_poll};  // the handler has echoed Ringside-Alarm
   }
   if (message && key().known) return set_for_next_message(now);

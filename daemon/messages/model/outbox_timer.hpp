@@ -26,12 +26,14 @@ struct Due {
   std::vector<std::string> destinations{};  // the names whose slots it holds in Destinations
   // Whether it holds a permit of its limited queue, and whether its request has been let through to the receiver.
   bool has_permit = false, has_started = false;
+  std::uint32_t limits_version = 0;  // of the configuration under which it got the permit
   Millis pause{};  // with DueEnd::failed: the delay before the next attempt; 0: the usual backoff
 };
 
 // How the handling of a Due of Lane::stored has ended.
 enum class DueEnd : std::uint8_t {
   goes_on,    // the delivery's result, if any, is recorded in the row. Continue with the key's next message
+  postponed,  // the receiver was busy, so nothing has changed. Try again
   failed,     // a failure that the row doesn't record, because the store or an alarm failed. Back off
   elsewhere,  // another member serves the key, or this one has no room for it. A later poll will find it again
 };

@@ -60,6 +60,10 @@ void PermitBroker::release(const std::string& queue, bool was_started, Millis pa
   usage.paused_until = std::max(usage.paused_until, now + pause);
 }
 
+bool PermitBroker::is_paused(const std::string& queue, Instant now) const {
+  return peers_.at(owner_of(queue)).usages.at(queue).paused_until > now;
+}
+
 // A member may only have a few permits whose deliveries haven't started. Otherwise a member whose app has stalled would
 // keep all of a queue's concurrency from the others, or save up its rate and then use it in one burst.
 std::int64_t PermitBroker::wanted(std::string_view queue, const Usage& usage) const {

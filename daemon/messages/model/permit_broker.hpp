@@ -47,6 +47,8 @@ class PermitBroker {
   void limits_changed();
 
   [[nodiscard]] Output step(Instant now);
+  // Whether one of this member's deliveries has paused the queue. Requires that this member holds a permit of it.
+  [[nodiscard]] bool is_paused(const std::string& queue, Instant now) const;
   [[nodiscard]] bool is_empty() const { return peers_.empty() && issuer_.queue_count() == 0; }
 
  private:

@@ -87,7 +87,8 @@ Message after_attempt(Message message, const FailedAttempt& attempt, Rng& rng, c
   }
   if (is_failure && is_last_attempt(message, attempt)) {
     if (outcome != closed || attempt.before == PoisonStatus::cut_off) {
-      attempts.lacks_handler = attempts.lacks_handler || outcome == no_handler;
+      attempts.lacks_handler = attempts.lacks_handler || outcome == no_handler ||
+                               (outcome == expired && attempts.without_handler > Millis::zero());
       message.due = {};
       return message;
     }
@@ -107,7 +108,10 @@ Message after_attempt(Message message, const FailedAttempt& attempt, Rng& rng, c
       outcome == closed ? backoff_after_crashes(attempts.closed) / 2 : Millis::zero();
   const Millis pause = with_jitter(std::max({backoff, worker_restart_backoff, attempt.retry_after}), rng);
   // Waiting beyond the deadline would only hold up the ordered messages behind this one.
-  message.due = std::min(attempt.ended + pause, std::max(message.deadline(), attempt.ended));
+  // A message with on_dead is still sent after its deadline, to ask the receiver whether it has been handled.
+  message.due = attempt.began < message.deadline()
+                    ? std::clamp(message.deadline(), attempt.ended, attempt.ended + pause)
+                    : attempt.ended + pause;
   message.set_valid_from(attempt.ended);
   if (outcome == no_handler) attempts.without_handler += pause;
   if (!has_run && message.failures > 0) message.failing_since += message.due - attempt.began;

@@ -52,6 +52,7 @@ GrpcStatus grpc_status_for(api::Code code) {
     case api::Code::no_owner:
     case api::Code::app_down:
     case api::Code::app_ended:
+    case api::Code::deadline_passed:
     case api::Code::effect_refused:
     case api::Code::app_error:
     case api::Code::draining:

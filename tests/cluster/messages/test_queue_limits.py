@@ -12,7 +12,7 @@ import pytest
 
 from keys.test_shared_turns import at_once
 from processes import anonymous_bytes, cpu_seconds
-from senders import Hold, OwnMembers, SharedMembers, SharedMembersOnServer, call, outcome, respond, send
+from senders import PATIENT, Hold, OwnMembers, SharedMembers, SharedMembersOnServer, call, outcome, respond, send
 from support import sanitized, wait_until
 
 pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
@@ -133,13 +133,24 @@ class Stable(Limited):
         self.wait(lambda: queues(self.a)["q"]["oldest_due_seconds"] >= 4, "the jobs have waited")
         self.assertGreater(queues(self.a)["q"]["due"], 25)  # a few were already on their way
 
-    def test_a_reload_limits_jobs_that_are_waiting_for_their_receiver(self):
-        self.start_with("a", "[]")
+    def line_up(self, count):
+        """Returns a key for which this many jobs of the queue q are waiting, and the Hold of the first."""
         hold = Hold(self)
         receiver = self.key(handler=hold)
-        for _ in range(40):
-            self.assertEqual(self.turn(self.key(), respond({"send": receiver, "path": "/q"})).status, 200)
+        for _ in range(count):
+            self.assertEqual(self.turn(self.key(), respond({"send": receiver, "path": "/q", "timeout": "1h"})).status, 200)
         hold.arrived()
+        return receiver, hold
+
+    def test_a_reload_limits_jobs_that_are_waiting_for_their_receiver(self):
+        self.check_reload_from("[]")
+
+    def test_a_reload_lowers_the_rate_of_jobs_that_are_waiting_for_their_receiver(self):
+        self.check_reload_from("[{match: q, rate: 1000/1s}]")
+
+    def check_reload_from(self, limits):
+        self.start_with("a", limits)
+        _, hold = self.line_up(40)
         self.reload("[{match: q, rate: 1/1h}]")
         hold.release()
         self.wait(lambda: (queue := queues(self.a)["q"])["due"] == 0 or queue["oldest_due_seconds"] >= 4, "the jobs have waited")
@@ -147,12 +158,26 @@ class Stable(Limited):
 
     def test_a_key_that_hangs_does_not_stop_a_queue_with_a_rate(self):
         self.start_with("a", "[{match: q, rate: 9/1s}]")
-        hold, jobs = Hold(self), Jobs()
-        receiver = self.key(handler=hold)
-        for _ in range(12):
-            self.assertEqual(self.turn(self.key(), respond({"send": receiver, "path": "/q", "timeout": "1h"})).status, 200)
-        self.enqueue("q", jobs, 1)
+        self.line_up(12)
+        self.enqueue("q", jobs := Jobs(), 1)
         self.wait(lambda: jobs.done, "the job for another key has run")
+
+    def test_a_member_that_hangs_does_not_stop_a_queue_with_a_rate(self):
+        a, b = self.start_with("ab", "[{match: q, rate: 9/1s}]", *PATIENT)
+        hold, jobs = Hold(self), Jobs()
+        for path, count in [("/other", 16)] * 9 + [("/q", 4)]:
+            effects = ({"send": self.key(b, hold), "path": path, "timeout": "1h"} for _ in range(count))
+            self.assertEqual(self.turn(self.key(a), respond(*effects)).status, 200)
+        self.sent(send(a, self.key(a, jobs), Ringside_Queue="q"))
+        self.wait(lambda: jobs.done, "the job for the healthy member has run")
+
+    def test_a_429_pauses_jobs_that_are_waiting_for_their_receiver(self):
+        self.start_with("a", "[{match: q, rate: 1000/1s}]")
+        receiver, hold = self.line_up(40)
+        self.apps.handlers[receiver] = respond(status=429, Retry_After="3600")
+        hold.release()
+        self.wait(lambda: (queue := queues(self.a)["q"])["due"] == 0 or queue["oldest_due_seconds"] >= 4, "the jobs have waited")
+        self.assertGreater(queues(self.a)["q"]["due"], 25)  # eight were already on their way
 
     def test_a_429_pauses_a_limited_queue_on_all_members(self):
         self.start_with("abc", '[{match: "api:*", concurrency: 1}]')

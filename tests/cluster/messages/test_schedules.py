@@ -5,7 +5,7 @@ import time
 import pytest
 
 from faketime import needs_faketime, preload_faketime
-from senders import PATIENT, Hold, OwnMembers, SharedMembers, SharedMembersOnServer, append, call, cancel, outcome, respond, retry, send
+from senders import PATIENT, Hold, OwnMembers, SharedMembers, SharedMembersOnServer, append, call, cancel, outcome, respond, retry, send, stop_daemon
 from support import metric, route
 from messages.test_jobs import FOR_AN_HOUR, in_half_a_year
 from messages.test_sends import LATER, fail_first, seconds_of
@@ -132,6 +132,24 @@ class Slots(OwnMembers):
         hold.release()
         self.wait_states(key)
         self.assertEqual((self.bodies(receiver), dropped([a], "deadline")), ([], 1))
+
+
+class LostResults(OwnMembers):
+    def test_a_job_that_has_succeeded_is_not_dead_lettered_at_its_deadline(self):
+        a, b = self.start("ab", *PATIENT)
+        hold = Hold(self)
+        key, receiver = self.key(a, lambda _: 200), self.key(b, hold)
+        self.turn(key, respond({"send": receiver, "text": "m", "deadline": "3s", "on_dead": "/refund"}))
+        deadline = time.time() + 3
+        hold.arrived()
+        stop_daemon(a)  # so that it never learns the result
+        hold.release()
+        self.wait(lambda: call(b, "GET", f"/v1/state/{receiver}").body == b"m", "the job has succeeded")
+        self.wait(lambda: time.time() > deadline, "the deadline has passed")
+        a.kill()
+        self.restart(a)
+        self.wait_states(key)
+        self.assertEqual((self.bodies(receiver), self.bodies(key)), ([b"m"], []))
 
 
 @needs_faketime

@@ -10,6 +10,7 @@ import time
 import pytest
 
 from keyed import WAIT_SECONDS, state
+from senders import send
 from store.several_servers import SeveralServers
 from stores import TABLES, drop_tables, slice_of
 from support import metric, run, wait_until
@@ -18,6 +19,7 @@ from postgres import Postgres
 
 pytestmark = [pytest.mark.keyed, pytest.mark.skipif(not installation(), reason=MISSING)]
 OTHERS = [f"other:{number}" for number in range(20)]  # keys that the load does not change
+WITH_JOBS = [f"job:{number}" for number in range(20)]
 FAULT_SECONDS = 8  # enough for a member to give up a statement (3 s) and then a login (2 s)
 
 
@@ -269,9 +271,11 @@ class Faults(OnCitus):
         self.start(self.database.store())
         self.wait_servers(3)
         lost, left = self.database.workers
-        keys, others = self.keys_by_port(), self.keys_by_port(OTHERS)
+        keys, others, with_jobs = self.keys_by_port(), self.keys_by_port(OTHERS), self.keys_by_port(WITH_JOBS)
         for key in OTHERS:
             self.set_alarm(key, "1h")
+        for key in WITH_JOBS:
+            self.assertEqual(send(self.entry, key, path="/", Ringside_Delay="1h").status, 202)
         self.begin_load()
         self.go_on(0.3)  # too short for all keys, so the rest is first read during the fault
         with fault(lost):
@@ -279,6 +283,12 @@ class Faults(OnCitus):
             for key in others[left.port]:  # the members can find these alarms only in the store
                 left.sql(f"UPDATE ringside_state SET alarm = 1, version = version + 16777216 WHERE slice = {slice_of(key)} AND key = '{key}'")
             self.wait_alarms(others[left.port])
+            for key in with_jobs[left.port]:
+                row = f"slice = {slice_of(key)} AND key = '{key}'"
+                left.sql(f"UPDATE ringside_messages SET due = 1 WHERE {row}; "
+                         f"UPDATE ringside_state SET next_message = 1, version = version + 16777216 WHERE {row}")
+            for key in with_jobs[left.port]:
+                self.wait(lambda key=key: state(self.entry, key).body == b"1", f"the job of {key} has run")
             self.go_on(FAULT_SECONDS)
             requests = self.end_load()
             self.assertEqual(self.post(keys[lost.port][0]).status, 503)
@@ -286,10 +296,10 @@ class Faults(OnCitus):
         self.wait_servers(3)
         self.assert_counts()
 
-    def test_the_keys_and_alarms_of_one_worker_go_on_while_the_other_is_killed(self):
+    def test_the_keys_alarms_and_jobs_of_one_worker_go_on_while_the_other_is_killed(self):
         self.check_loss_of_a_worker(killed)
 
-    def test_the_keys_and_alarms_of_one_worker_go_on_while_the_other_is_stopped(self):
+    def test_the_keys_alarms_and_jobs_of_one_worker_go_on_while_the_other_is_stopped(self):
         self.check_loss_of_a_worker(stopped)
 
     def test_keys_and_alarms_go_on_and_listings_fail_while_the_coordinator_is_down(self):

@@ -62,6 +62,11 @@ TEST_CASE("a schedule is planned again after a large step back of the clock, but
   CHECK(after_declaring(next, declared, now).at(0)->id == declared.id);
 }
 
+TEST_CASE("a step back of less than one period repeats no run, even if the run has ended late") {
+  const Message first = GENERATE(job(midnight, 1h), job(midnight, {}, {.cron = "@hourly"}));
+  CHECK_FALSE(first.next_repetition(midnight + 40min)->is_ahead_of_clock(midnight - 15min));
+}
+
 TEST_CASE("a run that failed under a wrong clock keeps its id, and its schedule recovers afterwards") {
   const WallTime now = midnight - 30 * 24h + 1min;
   const Message failing = after_failure(job(midnight, 1h), Outcome::failed, midnight);
@@ -87,8 +92,10 @@ TEST_CASE("a run moves with the rules of its zone, and happens once") {
   CHECK(dropped(early, Outcome::premature, {}, early.due)->message->due == midnight + 2h);
   for (const Message& stored : {early, late}) {
     CHECK(stored.next_repetition(stored.due)->due == midnight + 26h);
-    const auto outbox = after_declaring(stored, job(midnight + 26h, {}, at_two, 5), midnight + 150min);
+    const auto outbox = after_declaring(stored, job(midnight + 26h, {}, at_two, 5), stored.due - 1s);
     CHECK((outbox.size() == 1 && outbox[0]->due == midnight + 2h));
+    // Once the run is due, it may be in flight.
+    CHECK(after_declaring(stored, job(midnight + 26h, {}, at_two, 5), stored.due).at(0)->id == stored.id);
   }
   CHECK_FALSE(after_failure(early, Outcome::failed, early.due).is_premature(early.due));
 }
@@ -114,6 +121,8 @@ TEST_CASE("a message waits no longer than its deadline, and is then dropped unle
   CHECK_FALSE(dropped(watched, Outcome::expired, {}, midnight + 10min));
   const Message dead = after_failure(watched, Outcome::expired, midnight + 10min);
   CHECK((dead.is_dead() && dead.attempts.runs == 0));
+  // Until its receiver has confirmed that it hasn't run, it is retried with the usual backoff.
+  CHECK(after_failure(watched, Outcome::unavailable, midnight + 10min).due > midnight + 10min);
 }
 
 TEST_CASE("after an outage, a schedule continues with the first run that is within its deadline") {
@@ -136,6 +145,14 @@ TEST_CASE("only the first run that finds no handler is dead-lettered") {
   CHECK((third.due == midnight + 2h && third.attempts.lacks_handler && third.cause == "status 404"));
   CHECK_FALSE(third.next_repetition(third.due)->attempts.lacks_handler);
   CHECK_FALSE(after_failure(third, Outcome::failed, third.due).attempts.lacks_handler);
+}
+
+TEST_CASE("a run that finds no handler until its deadline is also the only one to be dead-lettered") {
+  const Message first = job(midnight, 1h, {.on_dead = "/refund", .deadline = 1min});
+  const Message failing = after_failure(first, Outcome::no_handler, midnight);
+  const Message second =
+      after_failure(failing, Outcome::expired, failing.due).next_repetition(failing.due).value();
+  CHECK(dropped(second, Outcome::no_handler, "status 404", second.due));
 }
 
 }  // namespace ringside::schedule_test
