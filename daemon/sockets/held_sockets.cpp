@@ -98,7 +98,7 @@ void HeldSockets::flush() {
   }
   for (RoomLimiter* limiter : {&message_limiter_, &last_attempt_limiter_, &open_limiter_})
     while (RoomLimiter::Claim* const next = limiter->next()) static_cast<HeldSocket*>(next)->use_slot(now);
-  if (context_.metrics.sockets_bytes.value() > limits::sockets_bytes) enforce_memory_limit();
+  enforce_memory_limit();
 }
 
 void HeldSockets::remove(HeldSocket& socket) {
@@ -117,9 +117,9 @@ void HeldSockets::remove(HeldSocket& socket) {
 
 // Closes the sockets that use the most memory first, so that one greedy client cannot push out modest ones.
 void HeldSockets::enforce_memory_limit() {
+  if (context_.metrics.sockets_bytes.value() <= limits::sockets_bytes || memory_timer_.pending()) return;
+  memory_timer_.after(limits::socket_pause);
   const Instant now = Clock::now();
-  if (now < memory_checked_at_ + limits::socket_pause) return;
-  memory_checked_at_ = now;
   std::multimap<std::size_t, HeldSocket*, std::greater<>> largest;
   for (auto& [number, socket] : sockets_)
     if (const std::size_t bytes = socket.counted_memory_ + socket.output_.shared_memory();

@@ -74,9 +74,8 @@ class HeldSockets final : net::Flushable {
   // An owner gets last attempts one at a time, so that a message that crashes its app does not also use up the last
   // attempts of other messages.
   RoomLimiter last_attempt_limiter_{{.total = limits::worker_sockets, .per_owner = 1, .per_room = 1}};
-  std::size_t opening_bytes_ = 0;    // memory used by handshakes that haven't ended
-  std::size_t bytes_in_flight_ = 0;  // total size of the messages in flight
-  Instant memory_checked_at_{};
+  std::size_t opening_bytes_ = 0;         // memory used by handshakes that haven't ended
+  std::size_t bytes_in_flight_ = 0;       // total size of the messages in flight
   std::set<std::string> keys_with_loss_;  // keys whose lost output has not been reported yet
 
   // The schedule for closing this worker's sockets when the member shuts down.
@@ -103,6 +102,8 @@ class HeldSockets final : net::Flushable {
   net::Timer batch_timer_{context_.timers, [this] { context_.batch.flush_link(*this); }};
   net::Timer audit_timer_{context_.timers, [this] { audit(); }};
   net::Timer loss_timer_{context_.timers, [this] { report_losses(); }};
+  net::Timer memory_timer_{context_.timers,
+                           [this] { enforce_memory_limit(); }};  // limits how often that runs
   net::Timer leave_start_timer_{context_.timers, [this] { begin_to_leave(); }};
   net::Timer leave_timer_{context_.timers, [this] { close_next_sockets(); }};
 };

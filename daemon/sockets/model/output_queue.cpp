@@ -43,8 +43,13 @@ void OutputQueue::failed(Instant now, bool is_alive_in_gossip) {
     drop_queued_output();
 }
 
+// A closed socket doesn't need the snapshot that a loss asks for. A leaving member often exits just before the
+// confirmation of its last close arrives.
 void OutputQueue::record_loss(Output& output) {
-  lost_.insert(output.sockets.begin(), output.sockets.end());
+  if (output.payload.kind == Payload::Kind::close)
+    for (const std::uint64_t socket : output.sockets) lost_.erase(socket);
+  else
+    lost_.insert(output.sockets.begin(), output.sockets.end());
   ended_.keys.push_back(std::move(output.key));
   ++ended_.lost;
 }

@@ -415,6 +415,16 @@ TEST_CASE("a queue repeats a push, and reports what it has given up") {
   CHECK(queue.next_push().empty());
 }
 
+TEST_CASE("output that is lost together with its socket's close isn't reported") {
+  std::uint64_t serial = 0;
+  OutputQueue queue(self, serial);
+  const Instant start(1h);
+  queue.add({.payload = text("a"), .sockets = {3}, .key = "k"}, start);
+  queue.add({.payload = {Payload::Kind::close, text("").data}, .sockets = {3}, .key = "k"}, start);
+  queue.failed(start + 9s, false);
+  CHECK_FALSE(queue.has_losses());
+}
+
 TEST_CASE("a socket drops a second reply, and the late output of a former owner") {
   using enum OutputFilter::Verdict;
   OutputFilter filter;
