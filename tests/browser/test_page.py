@@ -331,8 +331,8 @@ class SlowKey(TwoHosts):
                 self.assertNotIn("good", page.banner())
 
             page.enter("#slow a")
-            self.assertEqual(page.run("return document.activeElement.id"), "key-title")
             page.shows("#owner", f"owned by {owner}")
+            self.assertEqual(page.run("return document.activeElement.id"), "key-title")
             page.shows("#activity", "Waiting\n3\nRunning\n1\nAlarm\n1")
             page.shows("#activity", "Jun 2099")
             page.shows("#open tbody tr:first-child", f"at the app\nPOST {path}")

@@ -15,7 +15,7 @@ import pytest
 
 from keyed import WAIT_SECONDS, state
 from stores import store_of
-from support import ROOT, AppServer, ClusterTest, fetch, free_port, wait_until
+from support import ROOT, AppServer, ClusterTest, fetch, free_port, route, wait_until
 
 pytestmark = [pytest.mark.keyed, pytest.mark.dapr]
 MESSAGE_MAX = 4 * 1024 * 1024
@@ -279,22 +279,17 @@ class Reminders(Sidecar):
         self.assertEqual({actor: self.wait_until_over(actor) for actor in attempts}, attempts)
 
     def test_an_attempt_that_does_not_reach_the_app_does_not_count(self):
-        self.start("--forward-queue-per-key", "1")
+        self.start("--app-max-concurrency", "1", timeout=2)
         release = threading.Event()
         self.addCleanup(release.set)
         self.app.answer = lambda request: (200, b"") if release.wait() else None
-        callers = [threading.Thread(target=self.ask, args=["PUT", "x/method/m"]) for _ in range(3)]
-        # The first call occupies the queue while the state is read. If the others came then, all would be refused.
-        callers[0].start()
-        self.wait(lambda: self.app.requests, "the first call has the turn")
-        for caller in callers[1:]:
-            caller.start()
-        self.wait(lambda: not all(caller.is_alive() for caller in callers), "the actor's queue is full")
+        caller = threading.Thread(target=self.host.get, args=[route("k")], kwargs={"headers": {"Ringside-Timeout": "1h"}, "timeout": 60})
+        caller.start()
+        self.wait(lambda: self.app.requests, "a request has the app's only slot")
         self.assertEqual(self.ask("PUT", "x/reminders/r", {"dueTime": "0s", "failurePolicy": {"drop": {}}}).status, 204)
         self.assert_logs(self.host.daemon, "actor_callback_failed")
         release.set()
-        for caller in callers:
-            caller.join()
+        caller.join()
         self.assertEqual(self.wait_until_over("x"), 1)
 
     def test_a_reminder_is_a_message_of_its_actor_which_gets_no_other(self):
