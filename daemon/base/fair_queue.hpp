@@ -7,8 +7,13 @@
 //
 // Running work can't be preempted, so a flow with long-running work could still keep everybody waiting. The reserve
 // prevents that: its slots only go to flows that hold none.
+//
+// Flows can form groups, which take turns as a whole, so that a thousand flows of one group don't delay another flow by a
+// thousand turns. Turns are numbered by round, and each of a group's waiting flows gets a round of its own. This is the
+// virtual time of Goyal, Vin and Cheng, "Start-Time Fair Queueing", 1996.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <limits>
 #include <list>
@@ -27,6 +32,8 @@ struct FairLimits {
   std::size_t slots = none;     // for all flows together
   std::size_t reserve = 0;      // further slots, at most one per flow
   std::size_t per_flow = none;  // most slots that one flow may hold, unless set_flow_limit() overrides it
+  // Flows whose names are equal up to the first of these characters form a group. 0: there are no groups.
+  char group_separator = 0;
 };
 
 // A flow exists only while it holds a slot or has waiting entries, so idle flows cost nothing. The owner limits how many
@@ -74,7 +81,7 @@ class FairQueue {
     auto& waiting = flow->second.waiting;
     waiting.push_back(std::move(entry));
     ++waiting_;
-    if (waiting.size() == 1) reschedule(flow);
+    if (waiting.size() == 1) join_line(flow);
     return {flow, std::prev(waiting.end())};
   }
 
@@ -82,7 +89,9 @@ class FairQueue {
     auto& waiting = ticket.flow->second.waiting;
     waiting.erase(ticket.entry);
     --waiting_;
-    if (waiting.empty()) reschedule(ticket.flow);
+    if (!waiting.empty()) return;
+    leave_line(ticket.flow);
+    reschedule(ticket.flow);
   }
 
   [[nodiscard]] bool can_pop() const {
@@ -100,8 +109,9 @@ class FairQueue {
     --waiting_;
     ++flow->second.running;
     ++running_;
-    flow->second.turn = ++last_turn_;
-    reschedule(flow);
+    round_ = std::max(round_, flow->second.turn.first);
+    leave_line(flow);
+    flow->second.waiting.empty() ? reschedule(flow) : join_line(flow);
     return entry;
   }
 
@@ -138,12 +148,12 @@ class FairQueue {
   [[nodiscard]] bool empty() const { return running_ == 0 && waiting_ == 0; }
 
  private:
-  using Rank =
-      std::pair<std::size_t, std::uint64_t>;  // the cost of the slots that a flow holds, and its turn
+  using Turn = std::pair<std::uint64_t, std::uint64_t>;  // a round, and a number that orders the flows in it
+  using Rank = std::pair<std::size_t, Turn>;  // the cost of the slots that a flow holds, and its turn
 
   struct Flow {
     std::size_t limit;
-    std::uint64_t turn;  // increases whenever the flow is served, which moves it behind its equals
+    Turn turn{};  // renewed whenever the flow is served, which moves it behind its equals
     std::size_t running = 0, cost = 1;
     bool is_declared = false;
     std::list<Entry> waiting{};
@@ -153,7 +163,29 @@ class FairQueue {
   typename Flows::iterator find_or_add(const auto& name) {
     const auto at = flows_.lower_bound(name);
     if (at != flows_.end() && at->first == name) return at;
-    return flows_.emplace_hint(at, name, Flow{limits_.per_flow, ++last_turn_});
+    return flows_.emplace_hint(at, name, Flow{limits_.per_flow});
+  }
+
+  // Empty: the flow isn't in a group.
+  [[nodiscard]] std::string_view group_of(const Name& name) const {
+    if constexpr (std::is_same_v<Name, std::string>)
+      if (limits_.group_separator != 0)
+        if (const std::size_t end = name.find(limits_.group_separator); end != std::string::npos)
+          return std::string_view(name).substr(0, end);
+    return {};
+  }
+
+  // Gives a flow that has waiting entries its next turn.
+  void join_line(typename Flows::iterator flow) {
+    const std::string_view group = group_of(flow->first);
+    const std::size_t rounds = group.empty() ? 1 : ++waiting_flows_[std::string(group)];
+    flow->second.turn = {round_ + rounds, ++last_turn_};
+    reschedule(flow);
+  }
+
+  void leave_line(typename Flows::iterator flow) {
+    const auto group = waiting_flows_.find(group_of(flow->first));
+    if (group != waiting_flows_.end() && --group->second == 0) waiting_flows_.erase(group);
   }
 
   // Call after changing a flow. This may remove it.
@@ -170,7 +202,8 @@ class FairQueue {
   std::map<Rank, typename Flows::iterator>
       ready_;  // the flows that have waiting entries and are below their limit
   std::size_t running_ = 0, waiting_ = 0;
-  std::uint64_t last_turn_ = 0;
+  std::map<std::string, std::size_t, std::less<>> waiting_flows_;  // their number, by group
+  std::uint64_t round_ = 0, last_turn_ = 0;
 };
 
 }  // namespace ringside

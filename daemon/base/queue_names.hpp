@@ -13,6 +13,9 @@ inline constexpr std::size_t queue_name_bytes = 128;
 // The names of ringside's own queues, such as that of alarms, begin with this. An app can't use, limit or pause them.
 inline constexpr std::string_view own_queue_prefix = "ringside:";
 
+// Queues whose names are equal up to this character, such as export:acme and export:globex, take turns as one group.
+inline constexpr char queue_group_separator = ':';
+
 [[nodiscard]] inline bool is_queue_name(std::string_view text) {
   return !text.empty() && text.size() <= limits::queue_name_bytes &&
          std::ranges::all_of(text, [](char c) { return c > ' ' && c < 0x7f && c != '*'; });

@@ -62,12 +62,14 @@ class SlotPolicy {
   [[nodiscard]] std::size_t waiting() const { return queue_.waiting(); }
 
  private:
-  // Events can always have one slot, or long jobs could silence every connection.
+  // Events can always have one slot, or long jobs could silence every connection. They also leave one for jobs, unless the
+  // app has too few for that.
   void update_limits() {
     const std::size_t most = std::max<std::size_t>(1, slots_ - 1);
-    const auto left_by = [&](Workload other) { return most - std::min(most, queue_.running(other)); };
-    queue_.set_flow_limit(Workload::job, left_by(Workload::event));
-    queue_.set_flow_limit(Workload::event, std::max<std::size_t>(1, left_by(Workload::job)));
+    const auto left_by = [&](std::size_t taken) { return most - std::min(most, taken); };
+    const std::size_t for_jobs = std::max<std::size_t>(slots_ > 4 ? 1 : 0, queue_.running(Workload::job));
+    queue_.set_flow_limit(Workload::job, left_by(queue_.running(Workload::event)));
+    queue_.set_flow_limit(Workload::event, std::max<std::size_t>(1, left_by(for_jobs)));
   }
 
   const std::size_t slots_;

@@ -41,6 +41,8 @@ inline constexpr std::string_view start_by_field = "Ringside-Start-By";
 inline constexpr std::array<std::string_view, limits::message_crashes> isolated_retry_words{"first", "second",
                                                                                             "last"};
 inline constexpr std::string_view lost_isolated_retry = "lost";
+// The word for the extra attempt of a message whose last attempt ended in a closed connection (PoisonStatus::cut_off).
+inline constexpr std::string_view cut_off_isolated_retry = "closed";
 
 [[nodiscard]] inline api::Problem message_is_gone() {
   return {api::Code::state_differs, "the message has been cancelled or replaced"};

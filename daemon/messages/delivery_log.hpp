@@ -44,6 +44,12 @@ class DeliveryLog {
     if (expiry_throttle_.due(Clock::now())) log(obs::Level::warn, "message_expired", key, message, result);
   }
 
+  void record_excess_dead_letter(std::string_view key, const Message& message, OwnResult result) {
+    context_.metrics.messages_in_excess.add();
+    result.remedy = "fix or cancel the schedule, and then cancel or retry the key's dead letters";
+    if (excess_throttle_.due(Clock::now())) log(obs::Level::warn, "message_discarded", key, message, result);
+  }
+
  private:
   void log(obs::Level level, std::string_view event, std::string_view key, const Message& message,
            const OwnResult& result) const {
@@ -64,7 +70,7 @@ class DeliveryLog {
   }
 
   worker::Context& context_;
-  obs::LogThrottle failure_throttle_, dead_letter_throttle_, expiry_throttle_;
+  obs::LogThrottle failure_throttle_, dead_letter_throttle_, expiry_throttle_, excess_throttle_;
 };
 
 }  // namespace ringside::messages

@@ -8,7 +8,7 @@
 namespace ringside::messages {
 
 SharedJobSlots::SharedJobSlots(int max_concurrency)
-    : jobs(job_limits(max_concurrency)), events(job_limits(max_concurrency)) {}
+    : jobs(job_limits(max_concurrency)), events(event_limits(max_concurrency)) {}
 
 // Rerouting one request may end others, so each is checked again. The pointers stay valid, because requests are only
 // destroyed at the end of the event loop's iteration.
@@ -58,13 +58,23 @@ void JobSlotStage::on_forward(worker::UpstreamHead& head) {
   exchange_.downstream().admitted();
 }
 
+// A delivery keeps its slot while it backs off before trying the same app again. An isolated retry still holds other
+// deliveries back then, and they would otherwise take all slots while they wait for it.
 worker::Next JobSlotStage::on_action(const forward::Action& action) {
-  if (worker::leaves_app(action)) release();
+  if (worker::leaves_app(action) && !(was_sent_ && std::holds_alternative<forward::Wait>(action))) release();
   return worker::Next::go;
+}
+
+void JobSlotStage::release_key() {
+  if (slots_ == nullptr) return;
+  const std::lock_guard lock(worker_.shared_.mutex);
+  slots_->release_key(*this);
+  start_others(Clock::now());
 }
 
 void JobSlotStage::release() {
   if (slots_ == nullptr) return;
+  was_sent_ = false;
   slow_timer_.cancel();
   {
     const Instant now = Clock::now();

@@ -48,9 +48,11 @@ class JobSlotStage final : public worker::Stage, JobSlots::Entry, worker::Wakeup
       : Stage(exchange), turn_(turn), timing_(timing), worker_(worker) {}
   ~JobSlotStage() override { release(); }
 
-  void release();  // gives up the slot, or the place in the queue for one
+  void release();      // gives up the slot, or the place in the queue for one
+  void release_key();  // keeps the slot, but lets the key's next delivery have one too
 
   worker::Next on_app() override;
+  void on_send(worker::UpstreamHead&) override { was_sent_ = true; }
   void on_forward(worker::UpstreamHead&) override;
   worker::Next on_action(const forward::Action&) override;
   void on_end() override { release(); }
@@ -67,6 +69,7 @@ class JobSlotStage final : public worker::Stage, JobSlots::Entry, worker::Wakeup
   worker::TimingStage& timing_;
   WorkerJobSlots& worker_;
   JobSlots* slots_ = nullptr;  // where the delivery waits or runs; null: it does neither
+  bool was_sent_ = false;      // to this member's app, since the delivery got its slot
   std::optional<std::list<JobSlotStage*>::iterator> waits_at_;  // its place in WorkerJobSlots::waiting_
   net::Timer slow_timer_{context_.timers, [this] { reclaim_slot_if_slow(); }};
 };

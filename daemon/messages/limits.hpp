@@ -54,6 +54,8 @@ inline constexpr int clock_repairs = 1000;           // most such messages that 
 inline constexpr auto message_pause_max = 4min;      // cap of the retry backoff, before jitter
 inline constexpr auto message_retry_time = 24h;      // a message is dead-lettered after failing this long
 inline constexpr auto message_rollout_time = 15min;  // the same if the app has no handler for the message
+// A key with this many dead letters gets no more from its schedules, which would otherwise fill the store by themselves.
+inline constexpr std::int64_t schedule_dead_letters = 1000;
 // A message is dead-lettered once the app has crashed during this many isolated retries.
 inline constexpr int message_crashes = 3;
 inline constexpr auto isolated_retry_time = 2s;      // a message's first isolated retry runs alone this long

@@ -25,7 +25,9 @@ constexpr int timers_per_run = 256;
 
 // Enough deliveries are prepared to refill all of the app's slots for jobs.
 FairLimits backlog_limits(const config::Config& config) {
-  return {.slots = job_limits(config.app.max_concurrency).slots, .reserve = limits::queue_reserve};
+  return {.slots = job_limits(config.app.max_concurrency).slots,
+          .reserve = limits::queue_reserve,
+          .group_separator = queue_group_separator};
 }
 
 // Whether the app is handling only the requests that let moved keys be released. Otherwise some slots must
@@ -55,7 +57,7 @@ std::string isolated_retry_header(const Due& due) {
   if (!needs_isolated_retry(attempts.poison_status)) return {};
   const auto kind = attempts.poison_status == PoisonStatus::isolated ? lost_isolated_retry
                     : attempts.poison_status == PoisonStatus::cut_off
-                        ? isolated_retry_words.back()
+                        ? cut_off_isolated_retry
                         : isolated_retry_words[std::min(static_cast<std::size_t>(attempts.crashes),
                                                         isolated_retry_words.size() - 1)];
   return std::string(kind) + " " + http::percent_encode(due.key);
@@ -384,9 +386,11 @@ void Scheduler::start_or_queue(Due due, Now now) {
   const bool needs_permit = lacks_permit(due);
   if (!needs_permit && has_room_for_message(backlog) && backlog.try_start(due.queue))
     return deliver(Lane::stored, &backlog, std::move(due), now);
-  if (!backlog.admit(due.queue))
+  if (!backlog.admit(due.queue)) {
+    destinations_.release(due);
     return service_.with_key(
         due.key, [&](keys::Table& table) { node_.outboxes.ended(table, due, DueEnd::elsewhere, now); });
+  }
   needs_permit ? permits_.acquire(std::move(due)) : backlog.push(std::move(due));
 }
 
@@ -406,7 +410,11 @@ void Scheduler::start_queued(Now now) {
     }
     if (auto due = has_room_for_message(app_queues_) ? destinations_.resume() : std::nullopt) {
       has_started = true;
-      deliver(Lane::stored, nullptr, std::move(*due), now);
+      // It may wait a long time for a permit, so it must not hold slots that other queues need.
+      if (due->destinations.empty() && lacks_permit(*due) && !on_idle_)
+        start_or_queue(std::move(*due), now);
+      else
+        deliver(Lane::stored, nullptr, std::move(*due), now);
     }
   }
 }
@@ -467,12 +475,18 @@ void Scheduler::read_row_and_send(Delivery& delivery) {
 
 // A delivery to another member doesn't wait for this member's app, so it frees its slot in the backlog at once.
 void Scheduler::take_destination_slots(Delivery& delivery) {
+  using enum Destinations::Taken;
+  const auto place = delivery.due.has_permit ? destinations_.take_first_place(delivery.due) : all;
+  if (place == too_many_wait) return delivery.finish(DueEnd::elsewhere);
+  if (place == waits) {
+    delivery.release_permit();
+    return delivery.release();
+  }
   const std::string_view member = worker::place_of(context_, delivery.due.message->receiver).member.address;
   const bool is_local = member == context_.self_address;
   // A member only gets a queue's next permit once it has used the last, and one hung key or member must not stop the whole queue.
   if (delivery.due.has_permit && (!is_local || destinations_.is_busy(delivery.due.message->receiver)))
     delivery.count_as_started();
-  using enum Destinations::Taken;
   const auto taken = destinations_.take(delivery.due, is_local ? std::string_view() : member);
   if (taken == waits) return delivery.release();
   if (taken == too_many_wait) return delivery.finish(DueEnd::elsewhere);
@@ -609,6 +623,11 @@ void Scheduler::record_failure(Delivery& delivery, const OwnResult& result) {
       return keys::Change{.operations = keys::just(std::move(*dropped))};
     }
     Message after = after_attempt(delivery, *before, result);
+    if (is_excess_dead_letter(after, outbox_of(snapshot.parts))) {
+      if (!std::exchange(is_logged, true)) log_.record_excess_dead_letter(due.key, after, result);
+      return keys::Change{.operations = keys::just(
+                              MessageChange{after.handle(), after.next_repetition(service_.now().wall)})};
+    }
     if (after.is_dead())
       std::tie(after.target, after.body) = std::tie(due.message->target, due.message->body);
     keys::Change change{.operations = keys::just(MessageChange{after.id, after})};

@@ -30,8 +30,13 @@ namespace ringside::messages {
 // app instance.
 class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
  public:
-  DeliveryStage(worker::HttpExchange& exchange, const keys::Turn& turn, WorkerDeliveries& deliveries)
-      : Stage(exchange), turn_(turn), guard_(deliveries, *this) {}
+  DeliveryStage(worker::HttpExchange& exchange, worker::TurnStage& turn_stage, JobSlotStage& slot,
+                WorkerDeliveries& deliveries)
+      : Stage(exchange),
+        turn_stage_(turn_stage),
+        turn_(turn_stage.turn()),
+        slot_(slot),
+        guard_(deliveries, *this) {}
 
   // Buffers the whole body, because we can only tell that the app has died by trying to resend the request.
   worker::Next on_start() override {
@@ -65,6 +70,7 @@ class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
 
   // Called when the request's timer fires. Decides whether to keep waiting for the response.
   worker::Next on_timeout(const forward::Facts& facts) override {
+    if (is_aborted_) return stop_waiting_for_handler();
     if (!forwarding_.is<forward::Attempting>() || facts.now < forwarding_.deadline() ||
         !exchange_.attempt().sent())
       return worker::Next::go;
@@ -80,7 +86,7 @@ class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
     waited_ += message_timeout;
     // A remote member allows the full timeout once for queueing, and again for the turn.
     if (waited_ >= (forwarding_.at_app() ? watch_time : message_timeout + watch_time))
-      return forwarding_.at_app() && message_timeout < usual ? answer(attempt_timeout_error())
+      return forwarding_.at_app() && message_timeout < usual ? abort(attempt_timeout_error())
                                                              : worker::Next::go;
     forwarding_.renew_deadline(facts.now);
     exchange_.set_timer();
@@ -89,6 +95,7 @@ class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
 
   // Called before each routing decision is carried out. Ends the request if the app has died.
   worker::Next on_action(const forward::Action& action) override {
+    if (is_aborted_) return stop_waiting_for_handler();
     if (forwarding_.routing().executed_maybe() && !turn_.has_had_conflict() && shows_app_died(action)) {
       if (last_destination_ == Destination::to_app) guard_.record_app_crash();
       return answer(app_has_ended());
@@ -123,12 +130,39 @@ class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
   void on_end() override {
     timer_.cancel();
     guard_.end();
+    is_aborted_ = false;
     last_destination_ = Destination::nowhere;
     waited_ = {};
   }
 
  private:
   enum class Destination : std::uint8_t { nowhere, to_app, to_member };  // where the last attempt went
+
+  // Ends the delivery and its turn at once. An app with app.max_concurrency usually has a thread for each request, which
+  // may not notice the closed connection. So the request keeps its slots until the app responds or closes its side, for at
+  // most forward.timeout, like a request whose client has left.
+  worker::Next abort(api::Problem problem) {
+    if (context_.config.app.max_concurrency == 0 || !forwarding_.at_app() ||
+        !forwarding_.is<forward::Attempting>() || !exchange_.attempt().sent() ||
+        !exchange_.attempt().break_off_body())
+      return answer(std::move(problem));
+    on_end();
+    is_aborted_ = true;
+    turn_stage_.release();
+    slot_.release_key();
+    if (exchange_.has_client()) {
+      exchange_.fail_client(std::move(problem));
+    } else {
+      forwarding_.client_left(Clock::now() + context_.config.forward.timeout);
+      exchange_.set_timer();
+    }
+    return worker::Next::stop;
+  }
+
+  worker::Next stop_waiting_for_handler() {
+    exchange_.finish();
+    return worker::Next::stop;
+  }
 
   // Call after an attempt was lost, to find out whether the app has died. A closed connection proves nothing,
   // because Go's server, for example, closes it after a panic. The app counts as dead only if it cannot
@@ -151,13 +185,16 @@ class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
     using enum DeliveryLimiter::Kind;
     const std::string_view isolated_retry_header = request_.feature_field(isolated_retry_field);
     const auto& [first, second, last] = isolated_retry_words;
-    const auto kind = isolated_retry_header.starts_with(first)    ? first_isolated
-                      : isolated_retry_header.starts_with(second) ? second_isolated
-                      : isolated_retry_header.starts_with(last)   ? last_isolated
-                                                                  : usual;
+    // The app has survived such a message, so it only has to stay apart from the other suspects.
+    const bool was_cut_off = isolated_retry_header.starts_with(cut_off_isolated_retry);
+    const auto kind = isolated_retry_header.starts_with(first)                   ? first_isolated
+                      : was_cut_off || isolated_retry_header.starts_with(second) ? second_isolated
+                      : isolated_retry_header.starts_with(last)                  ? last_isolated
+                                                                                 : usual;
     // With a longer wait, the request would time out first and start over, indefinitely.
     Duration max_wait = std::min(request_.response_time(context_), context_.config.forward.timeout) / 2;
-    if (kind == first_isolated) max_wait = std::min<Duration>(max_wait, limits::isolated_retry_time);
+    if (kind == first_isolated || was_cut_off)
+      max_wait = std::min<Duration>(max_wait, limits::isolated_retry_time);
     const Instant now = Clock::now(), admitted_at = guard_.enter(kind, max_wait, now);
     if (admitted_at > now && admitted_at != never) timer_.at(admitted_at);
     return admitted_at == now;
@@ -182,13 +219,16 @@ class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
     if (message.is_for(request_.key) && !forwarding_.has_response() &&
         !turn_.is(keys::Turn::State::committing) &&
         !keys::is_caller(turn_.request().transaction_id, message.callers))
-      answer(message_is_gone());
+      abort(message_is_gone());
   }
 
+  worker::TurnStage& turn_stage_;
   const keys::Turn& turn_;
+  JobSlotStage& slot_;
   DeliveryGuard guard_;
   Destination last_destination_ = Destination::nowhere;
-  Millis waited_{};  // the sum of the timeouts that have expired so far
+  bool is_aborted_ = false;  // the request only continues to hold its slots
+  Millis waited_{};          // the sum of the timeouts that have expired so far
   net::Timer timer_{context_.timers, [this] { on_limiter_change(); }};
 };
 
@@ -238,9 +278,11 @@ class IsolatedRetryStage final : public worker::Stage {
   }
 
   // The next job can start before this one is stored. Otherwise the app would be idle during each commit, and commit
-  // batches would be small. A response of unknown length may mean that the handler is still running.
+  // batches would be small. A response of unknown length may mean that the handler is still running. An isolated retry
+  // keeps its slot, because it couldn't get one back from the deliveries that wait for it if it had to run again.
   worker::Next on_response(worker::Response& response) override {
-    if (response.end || response.head.framing.kind == http::BodyKind::length) slot_.release();
+    if (!has_attempt_marker_ && (response.end || response.head.framing.kind == http::BodyKind::length))
+      slot_.release();
     return has_attempt_marker_ && Clock::now() > deadline_ ? answer(attempt_timeout_error())
                                                            : worker::Next::go;
   }

@@ -25,7 +25,7 @@ void Worker::choose_stages(worker::FeatureStages& stages) {
   using enum worker::FeatureStages::Position;
   const keys::Turn& turn = stages.turn_stage().turn();
   auto& slot = stages.add<JobSlotStage>(before_turn, turn, stages.turn_stage().timing(), job_slots_);
-  stages.add<DeliveryStage>(before_turn, turn, deliveries);  // also at the sender
+  stages.add<DeliveryStage>(before_turn, stages.turn_stage(), slot, deliveries);  // also at the sender
   stages.add<ScheduleStage>(in_turn);
   stages.add<IsolatedRetryStage>(in_turn, turn, node, slot);
 }

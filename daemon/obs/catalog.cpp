@@ -159,9 +159,10 @@ constexpr Row metric_catalog[] = {
     another_label(&W::messages_dead, "dead"),
     {"ringside_messages_dropped_total",
      "Messages dropped because their deadline had passed, and runs of a schedule skipped because the app "
-     "still has no handler for it.",
+     "still has no handler for it or its key has too many dead letters.",
      &W::messages_expired, "reason", "deadline"},
     another_label(&W::messages_skipped, "no_handler"),
+    another_label(&W::messages_in_excess, "too_many_dead"),
     {"ringside_app_reads_total", "Response chunks and frames read from the app.", &W::app_reads},
     {"ringside_app_timeouts_total", "Requests that the app did not respond to in time.", &W::app_timeouts},
     {"ringside_ready",

@@ -59,9 +59,9 @@ struct WorkerMetrics {
   Counter app_timeouts;  // requests that timed out at the app
   Counter drain_cut;     // requests aborted because drain.timeout was over
   Counter alarms_sent, alarms_failed;  // alarms that the app accepted, and deliveries that failed
-  Counter messages_delivered, messages_failed, messages_dead;  // delivery attempts, by result
-  Counter messages_expired, messages_skipped;                  // dropped without a dead letter
-  Counter stream_appends, stream_appended_bytes;               // counted by the key's owner
+  Counter messages_delivered, messages_failed, messages_dead;      // delivery attempts, by result
+  Counter messages_expired, messages_skipped, messages_in_excess;  // dropped without a dead letter
+  Counter stream_appends, stream_appended_bytes;                   // counted by the key's owner
   Counter item_changes, item_reads, steps;
   Gauge stream_readers;               // readers connected to this worker
   Counter stream_readers_slow;        // disconnected for not reading

@@ -13,6 +13,10 @@ const std::string& flow_at(std::string_view destination, const Due& due) {
   return destination == all_members ? due.destinations[1] : due.queue;
 }
 
+std::string queue_and_receiver(const Due& due) {
+  return due.queue + " " + due.message->receiver;
+}
+
 }  // namespace
 
 FairLimits Destinations::limits_of_key() const {
@@ -32,9 +36,21 @@ Destinations::Taken Destinations::take(Due& due, std::string_view member) {
   return taken;
 }
 
+Destinations::Taken Destinations::take_first_place(Due& due) {
+  if (due.is_first_for_receiver) return Taken::all;
+  const std::string flow = queue_and_receiver(due);
+  due.is_first_for_receiver = first_places_.try_acquire(flow);
+  if (due.is_first_for_receiver) return Taken::all;
+  if (waiting_ >= limits::deliveries_waiting) return Taken::too_many_wait;
+  ++waiting_;
+  first_places_.push(flow, {.key = due.key, .queue = due.queue, .message = due.message});
+  return Taken::waits;
+}
+
 // When too many deliveries are waiting, a flow's first one still may, so that the backlogs of others can't lock it out.
 Destinations::Taken Destinations::take_slot(Due& due, std::string name, FairLimits limits) {
-  FairQueue<Due>& destination = by_name_.try_emplace(name).first->second;
+  if (name != all_members) limits.group_separator = queue_group_separator;
+  FairQueue<Due>& destination = by_name_.try_emplace(name, limits).first->second;
   destination.set_slots(limits.slots, limits.reserve);
   if (const std::string& flow = flow_at(name, due); !destination.try_acquire(flow)) {
     if (waiting_ >= limits::deliveries_waiting * (destination.waiting(flow) > 0 ? 1 : 2))
@@ -67,6 +83,14 @@ void Destinations::release(Due& due) {
     if (destination.empty()) by_name_.erase(at);
   }
   due.destinations.clear();
+
+  if (!std::exchange(due.is_first_for_receiver, false)) return;
+  first_places_.release(queue_and_receiver(due));
+  if (auto next = first_places_.pop()) {
+    --waiting_;
+    next->is_first_for_receiver = true;
+    resumed_.push_back(std::move(*next));
+  }
 }
 
 bool Destinations::is_busy(const std::string& key) const {

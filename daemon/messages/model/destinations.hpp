@@ -28,6 +28,10 @@ class Destinations {
   // Takes the slots that `due` doesn't have yet, in order. `member` is the receiver's address, or empty for this member. If
   // the result is `waits`, resume() later returns a copy of `due` that has one more slot.
   [[nodiscard]] Taken take(Due& due, std::string_view member);
+  // For a limited queue, call this before take(). A key only runs one job at a time, so the queue's further deliveries to
+  // it wait here, where they need no permit. If the result is `waits`, release the permit. resume() later returns a copy
+  // of `due` that needs a new one.
+  [[nodiscard]] Taken take_first_place(Due& due);
   void release(Due&);  // returns the delivery's slots, and passes them on to waiting deliveries
 
   [[nodiscard]] std::optional<Due> resume();
@@ -41,6 +45,7 @@ class Destinations {
 
   // The first letter of a name says whether it is that of a key or a member. An idle destination has no entry.
   std::map<std::string, FairQueue<Due>> by_name_;
+  FairQueue<Due> first_places_{{.per_flow = 1}};  // its flows are pairs of a queue and a receiver
   std::deque<Due> resumed_;
   std::size_t waiting_ = 0;
   std::size_t extra_ = 0;  // the slots that keys hold beyond their first

@@ -7,10 +7,23 @@
 namespace ringside::messages {
 
 FairLimits job_limits(int max_concurrency) {
-  if (max_concurrency == 0) return {.slots = limits::jobs_at_once, .reserve = limits::queue_reserve};
+  if (max_concurrency == 0)
+    return {.slots = limits::jobs_at_once,
+            .reserve = limits::queue_reserve,
+            .group_separator = queue_group_separator};
   const auto all = static_cast<std::size_t>(max_concurrency), headroom = (all + 3) / 4;
   return {.slots = std::clamp<std::size_t>(all - headroom, 1, limits::jobs_at_once),
-          .reserve = std::min(headroom - 1, limits::queue_reserve)};
+          .reserve = std::min(headroom - 1, limits::queue_reserve),
+          .group_separator = queue_group_separator};
+}
+
+// forward::SlotPolicy keeps one of the slots that events could otherwise use for jobs.
+FairLimits event_limits(int max_concurrency) {
+  FairLimits limits = job_limits(max_concurrency);
+  if (max_concurrency == 0 || limits.slots == 1) return limits;
+  --limits.slots;
+  limits.reserve = std::max<std::size_t>(1, limits.reserve);
+  return limits;
 }
 
 // A queue's first waiting delivery is always accepted, so that the backlogs of others can't lock it out. Its senders
@@ -44,7 +57,13 @@ void JobSlots::leave(Entry& entry, Instant now) {
       running_.erase(running_.iterator_to(entry));
       slots_.release(entry.queue_);
   }
+  release_key(entry);
+}
+
+void JobSlots::release_key(Entry& entry) {
+  if (entry.queue_and_key_.empty()) return;
   keys_.release(entry.queue_and_key_);
+  entry.queue_and_key_.clear();
   if (const auto next = keys_.pop()) queue_for_slot(**next);
 }
 

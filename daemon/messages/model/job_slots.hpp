@@ -16,6 +16,9 @@ namespace ringside::messages {
 // The slots for jobs at an app with this app.max_concurrency (0: not set). A backlog in one queue leaves a quarter of the
 // app's slots free. Other queues may use all but one of those.
 [[nodiscard]] FairLimits job_limits(int max_concurrency);
+// The same for messages that are another feature's events. A backlog of them leaves a slot for events that clients are
+// waiting for.
+[[nodiscard]] FairLimits event_limits(int max_concurrency);
 
 class JobSlots {
  public:
@@ -43,6 +46,8 @@ class JobSlots {
   // Starts or queues the entry. It stays `outside` if too many others are waiting.
   void enter(Entry&, std::string_view queue, std::string_view key, Instant now);
   void leave(Entry&, Instant now);  // call start_next() afterwards
+  // For a running entry whose turn was aborted: lets the next entry of its key compete. Call start_next() afterwards.
+  void release_key(Entry&);
   // Starts a waiting entry and returns it. Null: none can start.
   [[nodiscard]] Entry* start_next(Instant now);
 

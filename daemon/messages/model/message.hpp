@@ -18,6 +18,8 @@ inline constexpr std::string_view deadline_cause = "deadline_passed";  // a Mess
 
 // The queues of messages that ringside makes itself. Their names begin with own_queue_prefix.
 inline constexpr std::string_view alarm_queue = "ringside:alarms", reminder_queue = "ringside:reminders";
+// An urgent event (EventProducer) moves to this queue while a request for its key is waiting for it.
+inline constexpr std::string_view awaited_queue = "ringside:awaited";
 
 // The queue of a message that names none: the first segment of its path, or "default" for the path /.
 [[nodiscard]] std::string default_queue(std::string_view target);

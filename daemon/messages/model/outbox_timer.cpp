@@ -59,6 +59,11 @@ bool OutboxTimer::has_capacity_for(std::string_view receiver, std::string_view q
          receiver == key().name;
 }
 
+bool OutboxTimer::is_awaited() const {
+  const auto has_condition = [](const keys::TurnQueue::Waiting& each) { return each.condition != nullptr; };
+  return key().activity && std::ranges::any_of(key().activity->queue.waiting, has_condition);
+}
+
 // A message isn't delivered until it is stored, because the change that sent it may still be dropped. The
 // same goes for a cancellation, so a cancelled message holds back the messages after it until the
 // cancellation is stored.
@@ -91,12 +96,15 @@ OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now,
     if (paused->has(*message)) return void(first.has_paused = true);
     const bool is_urgent = message->due <= now.wall && context_.events.is_urgent(*message);
     const Instant at = is_urgent ? Instant::min() : time_of(message->due);
-    const bool is_of_other_queue = first.at != never && message->queue != first.queue();
-    if ((at >= first.at && (first.has_other_queues || !is_of_other_queue)) || !is_wanted(message->queue) ||
+    // Otherwise a client who joins a room would wait for the close events of all other rooms.
+    const std::string_view name =
+        is_urgent && is_awaited() ? awaited_queue : std::string_view(message->queue);
+    const bool is_of_other_queue = first.at != never && name != first.queue;
+    if ((at >= first.at && (first.has_other_queues || !is_of_other_queue)) || !is_wanted(name) ||
         !has_capacity_for(message->receiver, message->queue) || is_blocked(*message) || !is_stored(*message))
       return;
     first.has_other_queues = first.has_other_queues || is_of_other_queue;
-    if (at < first.at) std::tie(first.at, first.message) = std::tie(at, message);
+    if (at < first.at) std::tie(first.at, first.message, first.queue) = std::tie(at, message, name);
   });
   return first;
 }
@@ -108,11 +116,11 @@ void OutboxTimer::set_for_next_message(Now now) {
   if (backoff_.alarm && backoff_.alarm != alarm_id(key().row.alarm)) backoff_ = {};
   const NextMessage first = choose_next_message(now);
   const Instant due = std::max(first.at, now.steady);
-  if (queued() && (due > std::max(at(), now.steady) || next_queue_ != first.queue())) cancel();
+  if (queued() && (due > std::max(at(), now.steady) || next_queue_ != first.queue)) cancel();
   has_other_queues_ = first.has_other_queues;
   if (due != never &&
       (due <= now.steady + limits::alarm_ahead || is_busy() || has_failed() || first.has_paused))
-    set_no_later_than(due, first.queue());
+    set_no_later_than(due, first.queue);
 }
 
 std::optional<keys::FiredTimer> OutboxTimer::fire(Now now) {

@@ -24,6 +24,7 @@ struct Due {
   MessagePtr message{};  // with Lane::stored: null until OutboxTimer::claim() has chosen one
   std::any what{};       // with other lanes: FiredTimer::what
   std::vector<std::string> destinations{};  // the names whose slots it holds in Destinations
+  bool is_first_for_receiver = false;       // see Destinations::take_first_place()
   // Whether it holds a permit of its limited queue, and whether its request has been let through to the receiver.
   bool has_permit = false, has_started = false;
   std::uint32_t limits_version = 0;  // of the configuration under which it got the permit
@@ -85,11 +86,10 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
  private:
   struct NextMessage {
     Instant at = never;
-    MessagePtr message{};           // null: the alarm
+    MessagePtr message{};  // null: the alarm
+    std::string_view queue = alarm_queue;
     bool has_paused = false;        // a message was skipped because its path or queue is paused
     bool has_other_queues = false;  // a message of another queue could also be sent, now or later
-
-    [[nodiscard]] std::string_view queue() const { return message ? message->queue : alarm_queue; }
   };
   struct Backoff {
     keys::RepeatId alarm{};  // the alarm that is backing off; zero: all of the key's messages are
@@ -100,6 +100,7 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
   // Looks in this queue, or else in all those in which the key isn't waiting yet.
   [[nodiscard]] NextMessage choose_next_message(Now, std::optional<std::string_view> queue = {}) const;
   [[nodiscard]] bool has_capacity_for(std::string_view receiver, std::string_view queue) const;
+  [[nodiscard]] bool is_awaited() const;  // whether a request for the key is waiting for its events
   [[nodiscard]] bool waits_in(std::string_view queue) const;
   void stop_waiting_in(std::string_view queue);
   void set_for_next_message(Now);  // sets the timer for the next message

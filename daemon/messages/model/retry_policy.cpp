@@ -65,6 +65,11 @@ std::optional<MessageChange> drop_or_move(Message message, const FailedAttempt& 
   return MessageChange{message.handle(), message.next_repetition(attempt.ended)};
 }
 
+bool is_excess_dead_letter(const Message& message, const OutboxPtr& outbox) {
+  return message.is_dead() && message.repeats() && message.options().on_dead.empty() &&
+         outbox->dead >= limits::schedule_dead_letters;
+}
+
 Message after_attempt(Message message, const FailedAttempt& attempt, Rng& rng, const EventProducer& events) {
   using enum FailedAttempt::Outcome;
   Attempts& attempts = message.attempts;

@@ -44,6 +44,10 @@ struct FailedAttempt {
 // is currently stored. Alarms and reminders are never dead-lettered.
 [[nodiscard]] Message after_attempt(Message message, const FailedAttempt&, Rng&, const EventProducer& = {});
 
+// Whether this result of after_attempt() is a dead run of a schedule that should be dropped, because its key has
+// limits::schedule_dead_letters. One with on_dead is always kept, since its sender may have to compensate.
+[[nodiscard]] bool is_excess_dead_letter(const Message&, const OutboxPtr&);
+
 // The backoff after this many consecutive failures, before jitter is added: 1, 2, 4 ... 240 seconds.
 [[nodiscard]] Millis backoff_after(std::int64_t failures);
 // The backoff after this many crashes. A crash affects all of the app's keys, so this backoff grows faster

@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from senders import PATIENT, Hold, OwnMembers, call, respond, send
+from senders import CRASH, PATIENT, Hold, OwnMembers, call, cancel, respond, send
 from stores import slice_of
 from support import metric
 
@@ -67,6 +67,62 @@ class Backlogs(OwnMembers):
         self.wait_begun(3)
         self.assertEqual([self.post(self.key()).status for _ in range(10)], [200] * 10)
         self.assertEqual(self.gate.begun(), 3)
+
+    def test_the_queues_of_many_tenants_share_one_turn(self):
+        self.start("a", "--app-max-concurrency", "2", *PATIENT)
+        for tenant in range(60):
+            self.sent(send(self.a, self.key(), path="/export", Ringside_Queue=f"export:{tenant}"))
+        self.wait_begun(1)
+        self.sent(send(self.a, self.key(), path="/code"))
+        for count in range(2, 61):
+            self.gate.let_finish(1)
+            self.wait_begun(count)
+        self.wait_path("/code")
+        self.assertLess(self.gate.paths.index("/code"), 30)  # nine were already on their way
+
+    def test_cancelled_jobs_keep_their_slots_while_their_handlers_run(self):
+        self.start("a", "--app-max-concurrency", "4", *PATIENT)
+        jobs = {key: self.sent(send(self.a, key, path="/export")) for key in (self.key() for _ in range(3))}
+        self.wait_begun(3)
+        self.export(3)
+        for key, job in jobs.items():
+            self.assertEqual(cancel(self.a, key, job).status, 204)
+            self.assertEqual(self.post(key).status, 200)  # the job's turn has ended
+        self.assertEqual(self.gate.begun(), 3)
+        self.gate.let_finish(3)
+        self.wait_begun(6)
+
+    def test_jobs_that_time_out_keep_their_slots_while_their_handlers_run(self):
+        _, b = self.start("ab", "--app-max-concurrency", "4", *PATIENT)
+        sender, receivers = self.key(self.a), [self.key(b) for _ in range(6)]
+        self.turn(sender, respond(*({"send": key, "path": "/export", "timeout": "500ms"} for key in receivers)))
+        self.wait(lambda: sum(each.get("failures", 0) for each in self.listed(sender)) >= 3, "three jobs have timed out")
+        self.assertEqual([self.post(key).status for key in receivers], [200] * 6)
+        self.assertEqual(self.gate.begun(), 3)
+        self.gate.let_finish(100)
+        self.wait_states(sender)
+
+    def test_other_jobs_continue_during_the_extra_attempt_of_a_job_that_closes_its_connection(self):
+        self.start("a", "--app-max-concurrency", "8", *PATIENT)
+        hold = Hold(self, after=lambda _: CRASH)
+        key = self.key(handler=lambda request: CRASH if request.headers["Ringside-Attempt"] == "1" else hold(request))
+        self.sent(send(self.a, key, Ringside_Max_Attempts="1", Ringside_Timeout="1h"))
+        hold.arrived()
+        self.sent(send(self.a, self.key(), path="/code"))
+        self.wait_path("/code")
+
+    def test_an_isolated_retry_does_not_lose_its_slot_to_the_jobs_that_wait_for_it(self):
+        self.start("a", "--app-max-concurrency", "2", *PATIENT)
+        hold = Hold(self, after=lambda _: CRASH)
+        keys = [self.key(handler=lambda request: CRASH if request.headers["Ringside-Attempt"] == "1" else hold(request)) for _ in range(2)]
+        for key in keys:
+            self.sent(send(self.a, key, Ringside_Max_Attempts="1"))
+        hold.arrived()
+        self.sent(send(self.a, self.key(), path="/code"))
+        hold.release()
+        self.wait_path("/code")
+        for key in keys:
+            self.wait_states(key, "dead")
 
     def test_a_job_that_waits_for_a_slot_does_not_block_its_key(self):
         self.start("a", "--app-max-concurrency", "2", *PATIENT)

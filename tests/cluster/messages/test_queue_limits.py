@@ -162,6 +162,14 @@ class Stable(Limited):
         self.enqueue("q", jobs := Jobs(), 1)
         self.wait(lambda: jobs.done, "the job for another key has run")
 
+    def test_the_jobs_for_a_busy_key_take_only_one_of_their_queues_permits(self):
+        self.start_with("a", "[{match: q, concurrency: 2}]")
+        receiver, hold = self.line_up(12)
+        self.enqueue("q", jobs := Jobs(), 1)
+        self.wait(lambda: jobs.done, "the job for another key has run")
+        hold.release()
+        self.wait(lambda: len(self.bodies(receiver)) == 12, "the other jobs have run")
+
     def test_a_member_that_hangs_does_not_stop_a_queue_with_a_rate(self):
         a, b = self.start_with("ab", "[{match: q, rate: 9/1s}]", *PATIENT)
         hold, jobs = Hold(self), Jobs()
@@ -177,7 +185,7 @@ class Stable(Limited):
         self.apps.handlers[receiver] = respond(status=429, Retry_After="3600")
         hold.release()
         self.wait(lambda: (queue := queues(self.a)["q"])["due"] == 0 or queue["oldest_due_seconds"] >= 4, "the jobs have waited")
-        self.assertGreater(queues(self.a)["q"]["due"], 25)  # eight were already on their way
+        self.assertEqual(len(self.bodies(receiver)), 2)
 
     def test_a_429_pauses_a_limited_queue_on_all_members(self):
         self.start_with("abc", '[{match: "api:*", concurrency: 1}]')

@@ -134,6 +134,17 @@ class Slots(OwnMembers):
         self.assertEqual((self.bodies(receiver), dropped([a], "deadline")), ([], 1))
 
 
+class DeadRuns(OwnMembers):
+    def test_failing_schedules_stop_adding_dead_letters(self):
+        self.start("a")
+        key = self.key()
+        self.turn(key, respond(*[{"send": key, "path": "/broken", "every": "100ms"}] * 50))
+        self.apps.handlers[key] = lambda _: 400
+        self.wait(lambda: dropped([self.a], "too_many_dead") > 0, "runs are dropped")
+        self.assertEqual(call(self.a, "GET", "/v1/queues").json()["queues"][0]["dead"], 1000)
+        self.wait(lambda: "message_discarded" in self.a.daemon.log(), "the log says so")
+
+
 class LostResults(OwnMembers):
     def test_a_job_that_has_succeeded_is_not_dead_lettered_at_its_deadline(self):
         a, b = self.start("ab", *PATIENT)

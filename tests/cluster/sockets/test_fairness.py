@@ -235,6 +235,18 @@ class FullOutboxes(Fairness):
 
 
 class Strangers(Fairness):
+    def test_a_client_does_not_wait_for_the_closes_of_other_rooms(self):
+        self.start("a", "--app-max-concurrency", "8", *PATIENT)
+        crowd = [self.connect(self.room(close=self.blocked())) for _ in range(20)]
+        first = self.connect(key := self.room())
+        for client in crowd:
+            client.vanish()
+        self.wait(lambda: sum(len(self.events(each.key, "close")) for each in crowd) >= 5, "the closes have all slots that they may")
+        first.vanish()
+        self.wait(lambda: self.listed(key), "the close is stored")
+        self.connect(key).echo()
+        self.close_of(first)
+
     def visit(self, key, end="ws"):
         with socket.create_connection(("127.0.0.1", self.entry.ingress), timeout=120) as link:
             link.sendall(handshake(f"/rooms/{key}/{end}", AS_EVENT_SOURCE))

@@ -33,6 +33,17 @@ TEST_CASE("flows take turns, however long their backlogs are") {
   CHECK(queue.empty());
 }
 
+TEST_CASE("the flows of a group share one turn, and take turns among themselves") {
+  FairQueue<std::string> queue({.slots = 1, .group_separator = ':'});
+  for (const char* name : {"g:1", "g:1", "g:2", "g:3", "a", "a", "a", "b"}) queue.push(name, name);
+  std::string order;
+  while (const auto next = queue.pop()) {
+    order += *next + " ";
+    queue.release(*next);
+  }
+  CHECK(order == "g:1 a b g:2 a g:3 a g:1 ");
+}
+
 TEST_CASE("a free slot goes to the flow that holds the fewest") {
   Queue queue({.slots = 4});
   queue.add("aaaaaa");

@@ -43,6 +43,13 @@ TEST_CASE("an event can start while long jobs hold all the slots that they may")
   CHECK(slots.try_acquire(event));
 }
 
+TEST_CASE("a job and a request can start while long events hold all the slots that they may") {
+  Slots slots(8);
+  slots.add(event, 9);
+  REQUIRE(slots.pop_all() == std::array{0, 6, 0});
+  CHECK((slots.try_acquire(job) && slots.try_acquire(request)));
+}
+
 TEST_CASE("the kinds of work take turns at an app with one slot") {
   Slots slots(1);
   for (const auto workload : {request, event, job}) slots.add(workload, 2);

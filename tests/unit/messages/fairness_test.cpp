@@ -84,6 +84,18 @@ TEST_CASE("a delivery keeps its key's slot while it waits for its member") {
   CHECK(destinations.take(next, "b") == all);
 }
 
+TEST_CASE("a limited queue's further deliveries to a key wait without a permit, and delay no other queue") {
+  Destinations destinations;
+  Due first = due_for("k"), second = first, other = due_for("k", "other");
+  second.has_permit = true;
+  REQUIRE(destinations.take_first_place(first) == all);
+  CHECK(destinations.take_first_place(second) == waits);
+  CHECK(destinations.take_first_place(other) == all);
+  destinations.release(first);
+  second = destinations.resume().value();
+  CHECK((!second.has_permit && second.destinations.empty() && destinations.take_first_place(second) == all));
+}
+
 TEST_CASE("members that hang leave a slot for a healthy one") {
   Destinations destinations;
   for (const char* member : {"b", "c", "d"})
