@@ -78,7 +78,7 @@ class App:
         self.address = f"unix:{socket_path}" if socket_path else f"127.0.0.1:{server.server_port}"
 
     def respond(self, request):
-        if not request.path.startswith("/actors/"):
+        if not request.path.startswith(("/actors/", "/plain")):
             return 200 if self.healthy else 503, json.dumps(self.config).encode()
         self.requests.append(request)
         return self.answer(request)
@@ -283,7 +283,7 @@ class Reminders(Sidecar):
         release = threading.Event()
         self.addCleanup(release.set)
         self.app.answer = lambda request: (200, b"") if release.wait() else None
-        caller = threading.Thread(target=self.host.get, args=[route("k")], kwargs={"headers": {"Ringside-Timeout": "1h"}, "timeout": 60})
+        caller = threading.Thread(target=self.host.get, args=[route("k", "/plain")], kwargs={"headers": {"Ringside-Timeout": "1h"}, "timeout": 60})
         caller.start()
         self.wait(lambda: self.app.requests, "a request has the app's only slot")
         self.assertEqual(self.ask("PUT", "x/reminders/r", {"dueTime": "0s", "failurePolicy": {"drop": {}}}).status, 204)

@@ -176,7 +176,8 @@ TEST_CASE("a rate is met, and no second has much more than its share", "[permits
   members.run_for(5s);
   CHECK(std::ssize(members.starts) == Approx(5 * per_second).epsilon(0.01));
   for (auto first = members.starts.begin(); first != members.starts.end(); ++first)
-    REQUIRE(std::lower_bound(first, members.starts.end(), *first + 1s) - first <= per_second * 1.1 + 1);
+    REQUIRE(static_cast<double>(std::lower_bound(first, members.starts.end(), *first + 1s) - first) <=
+            per_second * 1.1 + 1);
 }
 
 TEST_CASE("a member with a long job still gets its share of a rate", "[permits]") {
