@@ -8,12 +8,10 @@
 // Running work can't be preempted, so a flow with long-running work could still keep everybody waiting. The reserve
 // prevents that: its slots only go to flows that hold none.
 //
-// Flows can form groups, which take turns as a whole, so that a thousand flows of one group don't delay another flow by a
-// thousand turns. Turns are numbered by round, and each of a group's waiting flows gets a round of its own. This is the
-// virtual time of Goyal, Vin and Cheng, "Start-Time Fair Queueing", 1996.
+// Flows can form groups. A group competes like a single flow, and its flows share its slots by the same rules. That way a
+// thousand flows of one group don't get a thousand times as much as a flow outside it.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <limits>
 #include <list>
@@ -72,6 +70,10 @@ class FairQueue {
       return false;
     ++found.running;
     ++running_;
+    if (found.group) {
+      ++(*found.group)->second.running;
+      reschedule(*found.group);
+    }
     return true;
   }
 
@@ -81,7 +83,7 @@ class FairQueue {
     auto& waiting = flow->second.waiting;
     waiting.push_back(std::move(entry));
     ++waiting_;
-    if (waiting.size() == 1) join_line(flow);
+    if (waiting.size() == 1) reschedule(flow);
     return {flow, std::prev(waiting.end())};
   }
 
@@ -89,9 +91,7 @@ class FairQueue {
     auto& waiting = ticket.flow->second.waiting;
     waiting.erase(ticket.entry);
     --waiting_;
-    if (!waiting.empty()) return;
-    leave_line(ticket.flow);
-    reschedule(ticket.flow);
+    if (waiting.empty()) reschedule(ticket.flow);
   }
 
   [[nodiscard]] bool can_pop() const {
@@ -109,9 +109,12 @@ class FairQueue {
     --waiting_;
     ++flow->second.running;
     ++running_;
-    round_ = std::max(round_, flow->second.turn.first);
-    leave_line(flow);
-    flow->second.waiting.empty() ? reschedule(flow) : join_line(flow);
+    flow->second.turn = ++last_turn_;
+    if (const auto group = flow->second.group) {
+      ++(*group)->second.running;
+      (*group)->second.turn = last_turn_;
+    }
+    reschedule(flow);
     return entry;
   }
 
@@ -121,6 +124,7 @@ class FairQueue {
     RINGSIDE_ASSERT(flow != flows_.end() && flow->second.running > 0);
     --flow->second.running;
     --running_;
+    if (flow->second.group) --(*flow->second.group)->second.running;
     reschedule(flow);
   }
 
@@ -148,62 +152,75 @@ class FairQueue {
   [[nodiscard]] bool empty() const { return running_ == 0 && waiting_ == 0; }
 
  private:
-  using Turn = std::pair<std::uint64_t, std::uint64_t>;  // a round, and a number that orders the flows in it
-  using Rank = std::pair<std::size_t, Turn>;  // the cost of the slots that a flow holds, and its turn
+  using Rank =
+      std::pair<std::size_t, std::uint64_t>;  // the cost of the slots that a flow holds, and its turn
+
+  using Ready =
+      std::map<Rank, typename Flows::iterator>;  // flows that have waiting entries and are below their limit
+
+  struct Group {
+    std::uint64_t turn;
+    std::size_t running = 0, flows = 0;
+    Ready ready{};
+    std::optional<Rank> rank{};  // set while the first of `ready` stands for the group in ready_
+  };
+  using Groups = std::map<std::string, Group>;
 
   struct Flow {
     std::size_t limit;
-    Turn turn{};  // renewed whenever the flow is served, which moves it behind its equals
+    std::uint64_t turn;  // increases whenever the flow is served, which moves it behind its equals
     std::size_t running = 0, cost = 1;
     bool is_declared = false;
     std::list<Entry> waiting{};
-    std::optional<Rank> rank{};  // set while the flow is in ready_
+    std::optional<Rank> rank{};  // set while the flow is in ready_, or in its group's
+    std::optional<typename Groups::iterator> group{};
   };
 
   typename Flows::iterator find_or_add(const auto& name) {
     const auto at = flows_.lower_bound(name);
     if (at != flows_.end() && at->first == name) return at;
-    return flows_.emplace_hint(at, name, Flow{limits_.per_flow});
-  }
-
-  // Empty: the flow isn't in a group.
-  [[nodiscard]] std::string_view group_of(const Name& name) const {
+    const auto added = flows_.emplace_hint(at, name, Flow{limits_.per_flow, ++last_turn_});
     if constexpr (std::is_same_v<Name, std::string>)
-      if (limits_.group_separator != 0)
-        if (const std::size_t end = name.find(limits_.group_separator); end != std::string::npos)
-          return std::string_view(name).substr(0, end);
-    return {};
+      if (limits_.group_separator != 0) join_group(added->first, added->second);
+    return added;
   }
 
-  // Gives a flow that has waiting entries its next turn.
-  void join_line(typename Flows::iterator flow) {
-    const std::string_view group = group_of(flow->first);
-    const std::size_t rounds = group.empty() ? 1 : ++waiting_flows_[std::string(group)];
-    flow->second.turn = {round_ + rounds, ++last_turn_};
-    reschedule(flow);
-  }
-
-  void leave_line(typename Flows::iterator flow) {
-    const auto group = waiting_flows_.find(group_of(flow->first));
-    if (group != waiting_flows_.end() && --group->second == 0) waiting_flows_.erase(group);
+  void join_group(const std::string& name, Flow& flow) {
+    const std::size_t end = name.find(limits_.group_separator);
+    if (end == std::string::npos) return;
+    flow.group = groups_.try_emplace(name.substr(0, end), Group{last_turn_}).first;
+    ++(*flow.group)->second.flows;
   }
 
   // Call after changing a flow. This may remove it.
   void reschedule(typename Flows::iterator at) {
     Flow& flow = at->second;
-    if (flow.rank) ready_.erase(*std::exchange(flow.rank, std::nullopt));
-    if (flow.waiting.empty() && flow.running == 0 && !flow.is_declared) return void(flows_.erase(at));
-    if (flow.waiting.empty() || flow.running >= flow.limit) return;
-    ready_.emplace(flow.rank.emplace(flow.running * flow.cost, flow.turn), at);
+    const auto group = flow.group;
+    Ready& ready = group ? (*group)->second.ready : ready_;
+    if (flow.rank) ready.erase(*std::exchange(flow.rank, std::nullopt));
+    if (flow.waiting.empty() && flow.running == 0 && !flow.is_declared) {
+      flows_.erase(at);
+      if (group) --(*group)->second.flows;
+    } else if (!flow.waiting.empty() && flow.running < flow.limit) {
+      ready.emplace(flow.rank.emplace(flow.running * flow.cost, flow.turn), at);
+    }
+    if (group) reschedule(*group);
+  }
+
+  void reschedule(typename Groups::iterator at) {
+    Group& group = at->second;
+    if (group.rank) ready_.erase(*std::exchange(group.rank, std::nullopt));
+    if (group.flows == 0) return void(groups_.erase(at));
+    if (!group.ready.empty())
+      ready_.emplace(group.rank.emplace(group.running, group.turn), group.ready.begin()->second);
   }
 
   FairLimits limits_;
   Flows flows_;
-  std::map<Rank, typename Flows::iterator>
-      ready_;  // the flows that have waiting entries and are below their limit
+  Groups groups_;
+  Ready ready_;
   std::size_t running_ = 0, waiting_ = 0;
-  std::map<std::string, std::size_t, std::less<>> waiting_flows_;  // their number, by group
-  std::uint64_t round_ = 0, last_turn_ = 0;
+  std::uint64_t last_turn_ = 0;
 };
 
 }  // namespace ringside

@@ -45,7 +45,8 @@ bool QueuePermits::is_revoked(const Due& due) const {
 void QueuePermits::acquire(Due due) {
   if (!on_idle_) broker_->want(due.queue);
   std::list<Due>& line = waiting_[due.queue];
-  line.push_back(std::move(due));
+  // One that has been through the line already, and has then waited for its receiver, is older than the rest.
+  line.insert(due.is_first_for_receiver ? line.begin() : line.end(), std::move(due));
   step_soon();
 }
 

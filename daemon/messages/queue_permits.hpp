@@ -29,7 +29,7 @@ class QueuePermits {
   [[nodiscard]] bool is_revoked(const Due&) const;
   // Whether the queues' owners have been told about all released permits, or have failed to respond.
   [[nodiscard]] bool is_idle() const { return !is_step_posted_ && calls_.empty(); }
-  void acquire(Due);                       // requires is_limited(). The Dues of one queue keep their order
+  void acquire(Due);                       // requires is_limited()
   void started(const std::string& queue);  // the request that has a permit is on its way to the app
   // Call once for each permit. `pause` is the Retry-After of a 429 response, which pauses the whole queue; 0: none.
   void release(const std::string& queue, bool was_started, Millis pause);

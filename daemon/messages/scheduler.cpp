@@ -107,7 +107,9 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
   const std::int64_t runs = due.message ? due.message->attempts.runs : 0;
   const std::string attempt = runs > 0 ? std::to_string(runs + 1) : std::string(),
                     isolated_retry = due.message ? isolated_retry_header(due) : std::string();
-  const std::string start_by = due.message && due.message->options().deadline
+  // An expired message has no permit, so it must not run even if the receiver's clock is behind.
+  const std::string start_by = due.is_expired ? "0"
+                               : due.message && due.message->options().deadline
                                    ? std::to_string(due.message->deadline().time_since_epoch().count())
                                    : std::string();
   if (due.message) {
@@ -372,7 +374,8 @@ Backlog& Scheduler::backlog_of(std::string_view queue) {
 }
 
 bool Scheduler::lacks_permit(const Due& due) {
-  return !due.has_permit && permits_.is_limited(due.queue) && &backlog_of(due.queue) == &app_queues_;
+  return !due.has_permit && !due.is_expired && permits_.is_limited(due.queue) &&
+         &backlog_of(due.queue) == &app_queues_;
 }
 
 // The app's queues leave some room for alarms and the other queues of ringside itself.
@@ -464,6 +467,10 @@ void Scheduler::read_row_and_send(Delivery& delivery) {
       delivery.release_permit();
       return delivery.release();
     }
+    // Otherwise the expired jobs of an overloaded queue would use up its whole rate.
+    if (due.message->options().deadline && service_.now().wall >= due.message->deadline())
+      due.is_expired = true;
+    if (due.is_expired) delivery.release_permit();
     if (has_waited && (!has_message(delivery.snapshot, due.message->id) ||
                        node_.paused()->has(*due.message) || lacks_permit(due) || permits_.is_revoked(due)))
       return delivery.finish();

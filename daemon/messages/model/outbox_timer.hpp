@@ -24,6 +24,7 @@ struct Due {
   MessagePtr message{};  // with Lane::stored: null until OutboxTimer::claim() has chosen one
   std::any what{};       // with other lanes: FiredTimer::what
   std::vector<std::string> destinations{};  // the names whose slots it holds in Destinations
+  bool is_expired = false;                  // its deadline has passed, so it won't run and needs no permit
   bool is_first_for_receiver = false;       // see Destinations::take_first_place()
   // Whether it holds a permit of its limited queue, and whether its request has been let through to the receiver.
   bool has_permit = false, has_started = false;

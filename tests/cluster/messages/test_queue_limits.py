@@ -170,6 +170,28 @@ class Stable(Limited):
         hold.release()
         self.wait(lambda: len(self.bodies(receiver)) == 12, "the other jobs have run")
 
+    def test_expired_jobs_do_not_use_up_a_rate(self):
+        a, b = self.start_with("ab", "[{match: q, rate: 1/1h}]")
+        for owner, options in itertools.product((a, b), ({}, {"on_dead": "/refund"})):
+            sender = self.key(a, respond())
+            self.turn(sender, respond({"send": self.key(owner), "path": "/q", "deadline": "2020-01-01T00:00:00Z", **options}))
+            self.wait_states(sender, *["dead"] * len(options))
+        self.enqueue("q", jobs := Jobs(), 1)
+        self.wait(lambda: jobs.done, "the job without a deadline has run")
+
+    def test_a_job_that_has_waited_for_its_receiver_does_not_queue_again(self):
+        self.start_with("a", "[{match: q, concurrency: 2}]")
+        receiver, hold = self.line_up(2)
+        others = Hold(self)
+        self.enqueue("q", others, 40)
+        others.arrived()
+        started_before = []
+        self.apps.handlers[receiver] = lambda _: started_before.append(len(others.requests))
+        hold.release()
+        self.wait(lambda: started_before or len(others.requests) == 2, "the next job has started")
+        others.release()
+        self.assertLess(self.wait(lambda: started_before, "the receiver's second job has run")[0], 20)
+
     def test_a_member_that_hangs_does_not_stop_a_queue_with_a_rate(self):
         a, b = self.start_with("ab", "[{match: q, rate: 9/1s}]", *PATIENT)
         hold, jobs = Hold(self), Jobs()

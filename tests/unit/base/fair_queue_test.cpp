@@ -44,6 +44,17 @@ TEST_CASE("the flows of a group share one turn, and take turns among themselves"
   CHECK(order == "g:1 a b g:2 a g:3 a g:1 ");
 }
 
+TEST_CASE("a group gets as many slots as a single flow") {
+  FairQueue<char> queue({.slots = 10, .group_separator = ':'});
+  for (int i = 0; i < 100; ++i) {
+    queue.push("g:" + std::to_string(i), 'g');
+    queue.push("a", 'a');
+  }
+  std::string started;
+  while (const auto next = queue.pop()) started += *next;
+  CHECK(started == "gagagagaga");
+}
+
 TEST_CASE("a free slot goes to the flow that holds the fewest") {
   Queue queue({.slots = 4});
   queue.add("aaaaaa");
