@@ -108,6 +108,7 @@ const std::vector<Counter WorkerMetrics::*> worker_counters = {&WorkerMetrics::r
                                                                &WorkerMetrics::messages_dead,
                                                                &WorkerMetrics::messages_expired,
                                                                &WorkerMetrics::messages_skipped,
+                                                               &WorkerMetrics::messages_in_excess,
                                                                &WorkerMetrics::stream_appends,
                                                                &WorkerMetrics::stream_appended_bytes,
                                                                &WorkerMetrics::item_changes,
