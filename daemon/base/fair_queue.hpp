@@ -9,7 +9,8 @@
 // prevents that: its slots only go to flows that hold none.
 //
 // Flows can form groups. A group competes like a single flow, and its flows share its slots by the same rules. That way a
-// thousand flows of one group don't get a thousand times as much as a flow outside it.
+// thousand flows of one group don't get a thousand times as much as a flow outside it. Half of the reserve, rounded down,
+// is kept for groups that hold no slot.
 #pragma once
 
 #include <cstdint>
@@ -62,12 +63,13 @@ class FairQueue {
 
   // Takes a slot for the flow, unless none is free or a waiting entry could have it.
   [[nodiscard]] bool try_acquire(const auto& name) {
-    const bool has_slot = running_ < limits_.slots;
-    if ((!has_slot && running_ - limits_.slots >= limits_.reserve) || can_pop()) return false;
+    if (!has_free_slot(limits_.reserve) || can_pop()) return false;
     const auto flow = find_or_add(name);
     Flow& found = flow->second;
-    if (!found.waiting.empty() || found.running >= found.limit || (!has_slot && found.running > 0))
+    if (!found.waiting.empty() || found.running >= found.limit || !has_free_slot(reserve_for(found))) {
+      if (found.waiting.empty() && found.running == 0) reschedule(flow);
       return false;
+    }
     ++found.running;
     ++running_;
     if (found.group) {
@@ -95,9 +97,7 @@ class FairQueue {
   }
 
   [[nodiscard]] bool can_pop() const {
-    if (ready_.empty()) return false;
-    const bool holds_none = ready_.begin()->second->second.running == 0;
-    return running_ < limits_.slots || (holds_none && running_ - limits_.slots < limits_.reserve);
+    return !ready_.empty() && has_free_slot(reserve_for(ready_.begin()->second->second));
   }
 
   // Gives a slot to the entry whose turn it is, and returns it. nullopt: no entry can start now.
@@ -175,6 +175,17 @@ class FairQueue {
     std::optional<Rank> rank{};  // set while the flow is in ready_, or in its group's
     std::optional<typename Groups::iterator> group{};
   };
+
+  [[nodiscard]] bool has_free_slot(std::size_t reserve) const {
+    return running_ < limits_.slots || running_ - limits_.slots < reserve;
+  }
+
+  // How far into the reserve the flow may reach.
+  [[nodiscard]] std::size_t reserve_for(const Flow& flow) const {
+    if (flow.running > 0) return 0;
+    const bool group_holds_slots = flow.group && (*flow.group)->second.running > 0;
+    return group_holds_slots ? limits_.reserve - limits_.reserve / 2 : limits_.reserve;
+  }
 
   typename Flows::iterator find_or_add(const auto& name) {
     const auto at = flows_.lower_bound(name);

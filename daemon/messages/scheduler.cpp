@@ -459,6 +459,9 @@ void Scheduler::read_row_and_send(Delivery& delivery) {
       due.message = service_.with_key(due.key, [&](keys::Table& table) {
         return node_.outboxes.claim(table, due.key, due.queue, service_.now());
       });
+    else if (due.is_parked)
+      due.is_parked =
+          !service_.with_key(due.key, [&](keys::Table& table) { return node_.outboxes.unpark(table, due); });
     return std::optional<keys::Change>();
   };
   const auto then = [this, &delivery, &due, has_waited](const worker::RowEdit::End& end) {
@@ -471,7 +474,7 @@ void Scheduler::read_row_and_send(Delivery& delivery) {
     if (due.message->options().deadline && service_.now().wall >= due.message->deadline())
       due.is_expired = true;
     if (due.is_expired) delivery.release_permit();
-    if (has_waited && (!has_message(delivery.snapshot, due.message->id) ||
+    if (has_waited && (due.is_parked || !has_message(delivery.snapshot, due.message->id) ||
                        node_.paused()->has(*due.message) || lacks_permit(due) || permits_.is_revoked(due)))
       return delivery.finish();
     due.message->receiver == due.key ? begin_attempt(delivery) : take_destination_slots(delivery);
@@ -486,6 +489,8 @@ void Scheduler::take_destination_slots(Delivery& delivery) {
   const auto place = delivery.due.has_permit ? destinations_.take_first_place(delivery.due) : all;
   if (place == too_many_wait) return delivery.finish(DueEnd::elsewhere);
   if (place == waits) {
+    service_.with_key(delivery.due.key,
+                      [&](keys::Table& table) { node_.outboxes.park(table, delivery.due, service_.now()); });
     delivery.release_permit();
     return delivery.release();
   }

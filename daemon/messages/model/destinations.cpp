@@ -41,20 +41,23 @@ Destinations::Taken Destinations::take_first_place(Due& due) {
   const std::string flow = queue_and_receiver(due);
   due.is_first_for_receiver = first_places_.try_acquire(flow);
   if (due.is_first_for_receiver) return Taken::all;
-  if (waiting_ >= limits::deliveries_waiting) return Taken::too_many_wait;
+  if (is_full(first_places_, flow)) return Taken::too_many_wait;
   ++waiting_;
-  first_places_.push(flow, {.key = due.key, .queue = due.queue, .message = due.message});
+  first_places_.push(flow, {.key = due.key, .queue = due.queue, .message = due.message, .is_parked = true});
   return Taken::waits;
 }
 
 // When too many deliveries are waiting, a flow's first one still may, so that the backlogs of others can't lock it out.
+bool Destinations::is_full(const FairQueue<Due>& line, const std::string& flow) const {
+  return waiting_ >= limits::deliveries_waiting * (line.waiting(flow) > 0 ? 1 : 2);
+}
+
 Destinations::Taken Destinations::take_slot(Due& due, std::string name, FairLimits limits) {
   if (name != all_members) limits.group_separator = queue_group_separator;
   FairQueue<Due>& destination = by_name_.try_emplace(name, limits).first->second;
   destination.set_slots(limits.slots, limits.reserve);
   if (const std::string& flow = flow_at(name, due); !destination.try_acquire(flow)) {
-    if (waiting_ >= limits::deliveries_waiting * (destination.waiting(flow) > 0 ? 1 : 2))
-      return Taken::too_many_wait;
+    if (is_full(destination, flow)) return Taken::too_many_wait;
     ++waiting_;
     destination.push(flow, due);
     return Taken::waits;

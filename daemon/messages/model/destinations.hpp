@@ -29,8 +29,8 @@ class Destinations {
   // the result is `waits`, resume() later returns a copy of `due` that has one more slot.
   [[nodiscard]] Taken take(Due& due, std::string_view member);
   // For a limited queue, call this before take(). A key only runs one job at a time, so the queue's further deliveries to
-  // it wait here, where they need no permit. If the result is `waits`, release the permit. resume() later returns a copy
-  // of `due` that needs a new one.
+  // it wait here, where they need no permit. If the result is `waits`, release the permit and park the message. resume()
+  // later returns a parked copy of `due` that needs a new permit.
   [[nodiscard]] Taken take_first_place(Due& due);
   void release(Due&);  // returns the delivery's slots, and passes them on to waiting deliveries
 
@@ -40,6 +40,7 @@ class Destinations {
   [[nodiscard]] std::size_t waiting() const { return waiting_; }
 
  private:
+  [[nodiscard]] bool is_full(const FairQueue<Due>& line, const std::string& flow) const;
   [[nodiscard]] Taken take_slot(Due&, std::string name, FairLimits);
   [[nodiscard]] FairLimits limits_of_key() const;
 

@@ -55,6 +55,12 @@ bool OutboxTimer::has_capacity_for(std::string_view receiver, std::string_view q
     ++to_others;
     of_queue += each->queue == queue;
   }
+  for (const MessagePtr& each : parked_) {
+    if (each->queue != queue) continue;
+    if (each->receiver == receiver) return false;
+    ++to_others;
+    ++of_queue;
+  }
   return to_others < limits::outbox_in_flight + (of_queue == 0 ? limits::queue_reserve : 0) ||
          receiver == key().name;
 }
@@ -171,11 +177,27 @@ MessagePtr OutboxTimer::claim(std::string_view queue, Now now) {
   return message;
 }
 
+void OutboxTimer::park(const MessagePtr& message, Now now) {
+  RINGSIDE_ASSERT(std::ranges::count(in_flight_, message) == 1 && message->receiver != key().name);
+  std::erase(in_flight_, message);
+  parked_.push_back(message);
+  key().known ? set_for_next_message(now) : set_no_later_than(now.steady, {});
+}
+
+bool OutboxTimer::unpark(const MessagePtr& message) {
+  RINGSIDE_ASSERT(std::ranges::count(parked_, message) == 1);
+  std::erase(parked_, message);
+  const bool has_capacity = has_capacity_for(message->receiver, message->queue);
+  (has_capacity ? in_flight_ : parked_).push_back(message);
+  return has_capacity;
+}
+
 void OutboxTimer::ended(const Due& due, DueEnd end, Now now) {
   const MessagePtr& message = due.message;
-  RINGSIDE_ASSERT(!message || std::ranges::count(in_flight_, message) == 1);
+  std::vector<MessagePtr>& claimed = due.is_parked ? parked_ : in_flight_;
+  RINGSIDE_ASSERT(!message || std::ranges::count(claimed, message) == 1);
   if (message)
-    std::erase(in_flight_, message);
+    std::erase(claimed, message);
   else
     stop_waiting_in(due.queue);
   if (end == DueEnd::elsewhere) return;

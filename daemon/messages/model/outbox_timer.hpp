@@ -25,6 +25,7 @@ struct Due {
   std::any what{};       // with other lanes: FiredTimer::what
   std::vector<std::string> destinations{};  // the names whose slots it holds in Destinations
   bool is_expired = false;                  // its deadline has passed, so it won't run and needs no permit
+  bool is_parked = false;                   // see OutboxTimer::park()
   bool is_first_for_receiver = false;       // see Destinations::take_first_place()
   // Whether it holds a permit of its limited queue, and whether its request has been let through to the receiver.
   bool has_permit = false, has_started = false;
@@ -66,10 +67,15 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
   // Ends the key's wait in this queue, and returns the message that is now in flight, or null if none is due there. The
   // row must be in memory.
   [[nodiscard]] MessagePtr claim(std::string_view queue, Now);
+  // Call when a claimed message goes back to waiting for its queue's limits, which can take hours. Until unpark() or
+  // ended(), it only holds back the key's other messages in that queue.
+  void park(const MessagePtr&, Now);
+  // Puts the message in flight again. Returns false, and leaves it parked, if other deliveries have taken its place.
+  [[nodiscard]] bool unpark(const MessagePtr&);
   void ended(const Due&, DueEnd, Now);  // ends a delivery, or ends a wait without calling claim()
 
   // Whether the key is waiting in a queue, or a delivery (the request that carries a message) is in progress.
-  [[nodiscard]] bool is_busy() const { return !waits_in_.empty() || !in_flight_.empty(); }
+  [[nodiscard]] bool is_busy() const { return !waits_in_.empty() || !in_flight_.empty() || !parked_.empty(); }
   [[nodiscard]] std::span<const MessagePtr> in_flight() const { return in_flight_; }
   [[nodiscard]] bool has_failed() const { return backoff_.failures > 0; }
 
@@ -113,7 +119,7 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
   bool has_other_queues_ = false;  // NextMessage::has_other_queues when the timer was set
   std::string next_queue_;         // the queue to join when the timer fires; see Due::queue
   std::vector<std::string> waits_in_;
-  std::vector<MessagePtr> in_flight_;
+  std::vector<MessagePtr> in_flight_, parked_;
   WallTime listed_due_{};  // the due time that a poll of the store has reported
   Backoff backoff_;
 };

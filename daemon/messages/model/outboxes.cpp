@@ -148,6 +148,17 @@ MessagePtr Outboxes::claim(keys::Table& table, std::string_view name, std::strin
   return message;
 }
 
+void Outboxes::park(keys::Table& table, const Due& due, Now now) {
+  with_timer(table, table.record(due.key), [&](OutboxTimer& timer) { timer.park(due.message, now); });
+}
+
+bool Outboxes::unpark(keys::Table& table, const Due& due) {
+  bool is_in_flight = false;
+  with_timer(table, table.record(due.key),
+             [&](OutboxTimer& timer) { is_in_flight = timer.unpark(due.message); });
+  return is_in_flight;
+}
+
 void Outboxes::ended(keys::Table& table, const Due& due, DueEnd end, Now now) {
   const auto end_timer = [&](OutboxTimer& timer) { timer.ended(due, end, now); };
   if (!due.message || due.message->receiver != due.key)

@@ -30,10 +30,12 @@ class Outboxes final : public keys::PartType {
   // Counts the keys with messages scheduled or in flight, unless they are backing off after a failure.
   [[nodiscard]] std::size_t untried() const { return timer_context_.untried; }
 
-  // These three call OutboxTimer::listed(), claim() and ended(). The table must be the key's, and be locked.
+  // These call the functions of OutboxTimer that have the same names. The table must be the key's, and be locked.
   // Alarm::label is the queue.
   void listed(keys::Table&, const keys::Alarm&, Now);
   [[nodiscard]] MessagePtr claim(keys::Table&, std::string_view key, std::string_view queue, Now);
+  void park(keys::Table&, const Due&, Now);
+  [[nodiscard]] bool unpark(keys::Table&, const Due&);
   void ended(keys::Table&, const Due&, DueEnd, Now);
 
   // Applies a commit's MessageChanges. Returns false if one of them no longer applies.

@@ -209,6 +209,22 @@ class Stable(Limited):
         self.wait(lambda: (queue := queues(self.a)["q"])["due"] == 0 or queue["oldest_due_seconds"] >= 4, "the jobs have waited")
         self.assertEqual(len(self.bodies(receiver)), 2)
 
+    def test_a_job_that_waits_for_its_receiver_and_a_limit_delays_no_other_queue_of_its_sender(self):
+        self.start_with("a", "[{match: q, concurrency: 2}]")
+        receiver, hold = self.line_up(1)
+        sender = self.key()
+        self.turn(sender, respond({"send": receiver, "path": "/q", "delay": "1ms"}))
+        self.wait(lambda: queues(self.a)["q"]["oldest_due_seconds"] >= 2, "the second job has waited")
+        self.pause_by_429("q")
+        self.apps.handlers[receiver] = respond()
+        hold.release()
+        self.assertEqual(self.turn(sender, respond({"send": receiver, "path": "/other"})).status, 200)
+        self.wait(lambda: "/other" in [request.path for request in self.apps.requests[receiver]], "the job of the other queue has run")
+
+    def pause_by_429(self, queue):
+        self.enqueue(queue, respond(status=429, Retry_After="3600"), 1)
+        self.wait(lambda: queues(self.a)[queue]["state"] == "throttled", "the queue is throttled")
+
     def test_a_429_pauses_a_limited_queue_on_all_members(self):
         self.start_with("abc", '[{match: "api:*", concurrency: 1}]')
         jobs, other = Jobs(), Jobs()

@@ -55,6 +55,18 @@ TEST_CASE("a group gets as many slots as a single flow") {
   CHECK(started == "gagagagaga");
 }
 
+TEST_CASE("the flows of one group leave half of the reserve to others") {
+  FairQueue<char> queue({.slots = 2, .reserve = 4, .group_separator = ':'});
+  int started = 0;
+  for (int i = 0; i < 10; ++i) started += queue.try_acquire("g:" + std::to_string(i));
+  CHECK(started == 4);
+  queue.push("g:late", 'g');
+  CHECK_FALSE(queue.can_pop());
+  CHECK(queue.try_acquire("a"));
+  queue.push("h:1", 'h');
+  CHECK(queue.pop() == 'h');
+}
+
 TEST_CASE("a free slot goes to the flow that holds the fewest") {
   Queue queue({.slots = 4});
   queue.add("aaaaaa");
