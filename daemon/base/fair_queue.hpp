@@ -9,8 +9,8 @@
 // prevents that: its slots only go to flows that hold none.
 //
 // Flows can form groups. A group competes like a single flow, and its flows share its slots by the same rules. That way a
-// thousand flows of one group don't get a thousand times as much as a flow outside it. Half of the reserve, rounded down,
-// is kept for groups that hold no slot.
+// thousand flows of one group don't get a thousand times as much as a flow outside it. A group of more than two flows
+// can't go beyond the first half of the reserve, unless it holds no slot.
 #pragma once
 
 #include <cstdint>
@@ -124,7 +124,11 @@ class FairQueue {
     RINGSIDE_ASSERT(flow != flows_.end() && flow->second.running > 0);
     --flow->second.running;
     --running_;
-    if (flow->second.group) --(*flow->second.group)->second.running;
+    flow->second.turn = ++last_turn_;
+    if (const auto group = flow->second.group) {
+      --(*group)->second.running;
+      (*group)->second.turn = last_turn_;
+    }
     reschedule(flow);
   }
 
@@ -168,7 +172,8 @@ class FairQueue {
 
   struct Flow {
     std::size_t limit;
-    std::uint64_t turn;  // increases whenever the flow is served, which moves it behind its equals
+    std::uint64_t
+        turn;  // increases whenever the flow gets or returns a slot, which moves it behind its equals
     std::size_t running = 0, cost = 1;
     bool is_declared = false;
     std::list<Entry> waiting{};
@@ -183,8 +188,8 @@ class FairQueue {
   // How far into the reserve the flow may reach.
   [[nodiscard]] std::size_t reserve_for(const Flow& flow) const {
     if (flow.running > 0) return 0;
-    const bool group_holds_slots = flow.group && (*flow.group)->second.running > 0;
-    return group_holds_slots ? limits_.reserve - limits_.reserve / 2 : limits_.reserve;
+    const Group* const group = flow.group ? &(*flow.group)->second : nullptr;
+    return group != nullptr && group->flows > 2 && group->running > 0 ? limits_.reserve / 2 : limits_.reserve;
   }
 
   typename Flows::iterator find_or_add(const auto& name) {

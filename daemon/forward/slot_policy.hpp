@@ -1,79 +1,171 @@
 // Decides who gets the next of the app's slots, the app.max_concurrency requests that it may handle at once
 // (decisions/0126). Pure: no clock, I/O or threads.
 //
-// Three kinds of work compete. Somebody is waiting for requests and for events on connections, so those two share the
-// slots equally. Jobs get whatever is left, and about a ninth of the slots when nothing is. Jobs and events also leave
-// one slot free, because a handler can't be interrupted when a request arrives.
+// Somebody is waiting for requests and for events on connections, so those two share the slots equally. Jobs get whatever
+// is left, and about a ninth of the slots when nothing is. Jobs and events also leave one slot free, because a handler
+// can't be interrupted when a request arrives. A call from a handler goes first, because its caller is holding a slot.
+//
+// Within each kind of work, flows such as the queues of jobs take turns.
 #pragma once
 
 #include <algorithm>
+#include <array>
 
 #include "daemon/base/fair_queue.hpp"
+#include "daemon/base/queue_names.hpp"
 
 namespace ringside::forward {
 
 enum class Workload : std::uint8_t {
-  request,  // from a client or from a handler
-  event,    // something has happened on a connection that ringside holds for the app
-  job,      // stored work, which can wait
+  request,      // from a client
+  event,        // something has happened on a connection that ringside holds for the app
+  job,          // stored work, which can wait
+  call,         // a request from the handler of one of the above
+  nested_call,  // a request from the handler of a call
 };
+
+// Whether the sender limits how much of this work it sends, and tries again after a failure.
+[[nodiscard]] constexpr bool can_wait(Workload workload) {
+  return workload == Workload::event || workload == Workload::job;
+}
 
 template <class Entry>
 class SlotPolicy {
  public:
-  using Ticket = typename FairQueue<Entry, Workload>::Ticket;
+  struct Ticket {
+    Workload workload;
+    typename FairQueue<Entry>::Ticket in_flow;
+  };
 
   explicit SlotPolicy(std::size_t slots) : slots_(slots), queue_({.slots = slots}) {
-    queue_.declare(Workload::request, 1);
-    queue_.declare(Workload::event, 1);
-    queue_.declare(Workload::job, 8);
+    queue_.declare(request, 1);
+    queue_.declare(event, 1);
+    queue_.declare(job, 8);
+    queue_.declare(call, 0);
+    queue_.declare(nested_call, 0);
+    for (Kind& each : kinds_) each.flows.declare("", 1);
     update_limits();
   }
 
-  // These five work like the functions of FairQueue.
-  [[nodiscard]] bool try_acquire(Workload workload) {
+  // These five work like the functions of FairQueue. `flow` may be empty.
+  [[nodiscard]] bool try_acquire(Workload workload, std::string_view flow = {}) {
     if (!queue_.try_acquire(workload)) return false;
-    if (workload != Workload::request) update_limits();
+    const bool has_slot = kind(workload).flows.try_acquire(flow);
+    RINGSIDE_ASSERT(has_slot);
+    update_limits_after(workload);
     return true;
   }
-  [[nodiscard]] Ticket push(Workload workload, Entry entry) {
-    return queue_.push(workload, std::move(entry));
+  [[nodiscard]] Ticket push(Workload workload, Entry entry, std::string_view flow = {}) {
+    const Ticket ticket{workload, kind(workload).flows.push(flow, std::move(entry))};
+    update_place(workload);
+    return ticket;
   }
-  void remove(Ticket ticket) { queue_.remove(ticket); }
+  void remove(Ticket ticket) {
+    kind(ticket.workload).flows.remove(ticket.in_flow);
+    update_place(ticket.workload);
+  }
   [[nodiscard]] std::optional<Entry> pop() {
-    auto entry = queue_.pop();
-    if (entry) update_limits();
+    const auto workload = queue_.pop();
+    if (!workload) return std::nullopt;
+    auto entry = kind(*workload).flows.pop();
+    kind(*workload).place.reset();
+    update_place(*workload);
     return entry;
   }
-  void release(Workload workload) {
+  void release(Workload workload, std::string_view flow = {}) {
     queue_.release(workload);
-    if (workload != Workload::request) update_limits();
+    kind(workload).flows.release(flow);
+    update_limits_after(workload);
   }
 
-  // Whether a request that has to wait now would mainly be waiting for jobs or events. Refusing it wouldn't shed any
-  // load then. If many requests are waiting already, they are overloading the app by themselves.
-  [[nodiscard]] bool is_busy_with_other_work() const {
-    const std::size_t others =
-        queue_.running() - queue_.running(Workload::request) + queue_.waiting(Workload::job);
-    return others > 0 && queue_.waiting(Workload::request) < 2 * slots_;
+  // Changes the number of calls that are waiting for their key's turn. Call pop() afterwards.
+  void add_blocked_calls(int change) {
+    blocked_calls_ += change;
+    RINGSIDE_ASSERT(blocked_calls_ >= 0);
+    update_limits();
+  }
+
+  // Whether a request or a call that has to wait now would mainly be waiting for jobs or events. Refusing it wouldn't shed
+  // any load then. If many requests are waiting already, they are overloading the app by themselves.
+  [[nodiscard]] bool is_busy_with_other_work(Workload workload = request) const {
+    if (workload != request && may_deadlock()) return false;
+    return running(job) + running(event) + waiting(job) > 0 && waiting(request) < 2 * slots_;
   }
 
   [[nodiscard]] std::size_t running() const { return queue_.running(); }
-  [[nodiscard]] std::size_t waiting() const { return queue_.waiting(); }
+  [[nodiscard]] std::size_t waiting() const {
+    std::size_t all = 0;
+    for (const Kind& each : kinds_) all += each.flows.waiting();
+    return all;
+  }
 
  private:
-  // Events can always have one slot, or long jobs could silence every connection. They also leave one for jobs, unless the
-  // app has too few for that.
+  using enum Workload;
+
+  struct Kind {
+    FairQueue<Entry> flows{{.group_separator = queue_group_separator}};
+    // While it has waiting entries, a kind has one place in queue_. Which entry gets the slot is decided later.
+    std::optional<FairQueue<Workload, Workload>::Ticket> place;
+  };
+
+  [[nodiscard]] Kind& kind(Workload workload) { return kinds_[static_cast<std::size_t>(workload)]; }
+  [[nodiscard]] std::size_t running(Workload workload) const {
+    return kinds_[static_cast<std::size_t>(workload)].flows.running();
+  }
+  [[nodiscard]] std::size_t waiting(Workload workload) const {
+    return kinds_[static_cast<std::size_t>(workload)].flows.waiting();
+  }
+  [[nodiscard]] std::size_t calls() const {
+    return running(call) + running(nested_call) + waiting(call) + waiting(nested_call);
+  }
+
+  // Whether one more call could leave every handler waiting for another. Each call blocks at most one handler, so as long
+  // as every member has fewer calls than handlers, some handler in the cluster can finish.
+  [[nodiscard]] bool may_deadlock() const { return calls() + 1 >= running(); }
+
+  void update_place(Workload workload) {
+    Kind& changed = kind(workload);
+    if (changed.flows.waiting() == 0 && changed.place)
+      queue_.remove(*std::exchange(changed.place, std::nullopt));
+    else if (changed.flows.waiting() > 0 && !changed.place)
+      changed.place = queue_.push(workload, workload);
+    update_limits_after(workload);
+  }
+
+  void update_limits_after(Workload workload) {
+    app_makes_calls_ = app_makes_calls_ || workload == call || workload == nested_call;
+    if (workload != request || app_makes_calls_) update_limits();
+  }
+
   void update_limits() {
     const std::size_t most = std::max<std::size_t>(1, slots_ - 1);
     const auto left_by = [&](std::size_t taken) { return most - std::min(most, taken); };
-    const std::size_t for_jobs = std::max<std::size_t>(slots_ > 4 ? 1 : 0, queue_.running(Workload::job));
-    queue_.set_flow_limit(Workload::job, left_by(queue_.running(Workload::event)));
-    queue_.set_flow_limit(Workload::event, std::max<std::size_t>(1, left_by(for_jobs)));
+    const auto at_least_one = [](std::size_t limit) { return std::max<std::size_t>(1, limit); };
+
+    // A call may be waiting for the very work that we would hold back for the sake of calls.
+    const bool plans_for_calls = app_makes_calls_ && blocked_calls_ == 0;
+
+    // Events can always have one slot, or long jobs could silence every connection. They also leave one for jobs, unless
+    // the app has too few for that. We can't tell whose calls are whose, so all of them count towards these two limits.
+    const std::size_t for_jobs = std::max<std::size_t>(slots_ > 4 ? 1 : 0, running(job));
+    const std::size_t for_calls = plans_for_calls ? calls() : 0;
+    queue_.set_flow_limit(event, at_least_one(left_by(for_jobs + for_calls)));
+    queue_.set_flow_limit(
+        job, std::min(left_by(running(event)), at_least_one(left_by(running(event) + for_calls))));
+
+    // Jobs and events can hold their slots for a long time, and leave few for the rest. If requests took all of those,
+    // their own calls would be stuck, and if calls did, requests would be. So the last slot is for a kind that has none.
+    const bool keeps_last_slot = plans_for_calls && running(job) + running(event) > 0;
+    for (const Workload each : {request, call})
+      queue_.set_flow_limit(each,
+                            keeps_last_slot ? at_least_one(left_by(running() - running(each))) : slots_);
   }
 
   const std::size_t slots_;
-  FairQueue<Entry, Workload> queue_;
+  FairQueue<Workload, Workload> queue_;
+  std::array<Kind, 5> kinds_;  // indexed by Workload
+  bool app_makes_calls_ = false;
+  int blocked_calls_ = 0;
 };
 
 }  // namespace ringside::forward

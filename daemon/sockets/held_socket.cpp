@@ -367,7 +367,10 @@ void HeldSocket::send_message(Instant now) {
                             "&crashes=" + std::to_string(deferral.crashes) +
                             (deferral.is_awaited ? "&awaited=true" : "");
   } else {
-    text = to_string(SocketEvent{SocketEvent::Kind::message, handshake.id, core_.message_number()});
+    text = to_string(SocketEvent{.kind = SocketEvent::Kind::message,
+                                 .id = handshake.id,
+                                 .number = core_.message_number(),
+                                 .has_backlog = core_.has_further_messages()});
     request.feature_fields[0] = {event_field, text};
   }
   request_->send(request, [this] { schedule(); });

@@ -87,6 +87,8 @@ void Worker::choose_stages(worker::FeatureStages& stages) {
   if (text.empty()) return;
   const SocketEvent event = parse_socket_event(text);
   request.event = connection_event_of(event, text);
+  // A client can open sockets in as many rooms as it likes, so fairness among rooms doesn't contain a flood.
+  request.flow = event.has_backlog ? "backlog" : event.word();
   if (!stages.has_turn()) return;
 
   using enum worker::FeatureStages::Position;

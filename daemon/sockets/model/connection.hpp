@@ -139,6 +139,7 @@ class Connection {
   // The message that is due or in flight. The four functions after is_sending() require that there is one.
   [[nodiscard]] bool is_sending() const { return current_message_.has_value(); }
   [[nodiscard]] const Message& message() const { return queue_.front(); }
+  [[nodiscard]] bool has_further_messages() const { return queue_.size() > 1; }
   [[nodiscard]] std::int64_t message_number() const { return messages_; }  // counts from 1
   [[nodiscard]] Millis time_for_attempt(Instant now) const;                // 0: do not send it now
   [[nodiscard]] bool is_last_attempt() const;

@@ -18,6 +18,7 @@ namespace {
 
 constexpr std::size_t closes_at_once = 32;
 constexpr std::string_view event_queue = "ringside:sockets";
+constexpr std::string_view backlog_mark = "+";
 constexpr std::array<std::string_view, 4> socket_event_words{"open", "message", "close", "resume"};
 
 std::size_t socket_bytes(const Socket& socket) {
@@ -182,6 +183,8 @@ std::string to_string(const SocketEvent& event) {
       .append(std::to_string(event.number));
   if (!event.state.empty() || !event.client.empty())
     text.append(" ").append(event.state).append("\n").append(event.client);
+  else if (event.has_backlog)
+    text.append(" ").append(backlog_mark);
   return text;
 }
 
@@ -189,7 +192,12 @@ SocketEvent parse_socket_event(std::string_view text) {
   const auto kind = kind_of_socket_event(take_until(text, ' '));
   const auto id = parse_socket_id(take_until(text, ' '));
   const auto number = parse_integer(take_until(text, ' '));
-  return {kind, id.value_or(SocketId()), number ? *number : 0, take_until(text, '\n'), text};
+  SocketEvent event{kind, id.value_or(SocketId()), number ? *number : 0};
+  event.has_backlog = text == backlog_mark;  // a state would be followed by a newline
+  if (event.has_backlog) return event;
+  event.state = take_until(text, '\n');
+  event.client = text;
+  return event;
 }
 
 // --- the order of closes and opens

@@ -81,6 +81,7 @@ struct SocketEvent {
   // otherwise 0. For a close, the close code.
   std::int64_t number = 0;
   std::string_view state{}, client{};  // as in Socket; only set for events in the outbox
+  bool has_backlog = false;  // more messages of the socket are waiting; never set for events in the outbox
 
   [[nodiscard]] std::string_view word() const;  // the value of Ringside-Socket-Event
 };

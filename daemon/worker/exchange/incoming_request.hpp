@@ -154,6 +154,8 @@ struct IncomingRequest {
 
   // --- set by features, in FeatureWorker::choose_stages()
   std::optional<ConnectionEvent> event;
+  // Jobs or events with different flows take turns at the app's slots (forward::SlotPolicy). Only valid in on_source().
+  std::string_view flow;
   // The request is expected not to change its key, so it runs without a turn. If it does change the key, it
   // is run again with one.
   bool is_optimistic = false;

@@ -26,6 +26,7 @@ class WaitsStage final : public Stage {
   void watch(std::uint64_t transaction_id) {
     if (request_.metadata.callers.empty()) return stop_watching();
     report_waits({});
+    set_blocked(false);
     deadlock_check_->transaction_id = transaction_id;
     deadlock_check_->check_interval = limits::deadlock_check;
     deadlock_check_->is_in_deadlock = false;
@@ -35,6 +36,7 @@ class WaitsStage final : public Stage {
   void stop_watching() {
     if (!deadlock_check_) return;
     report_waits({});
+    set_blocked(false);
     deadlock_check_.reset();
   }
 
@@ -73,11 +75,13 @@ class WaitsStage final : public Stage {
     int changes = 0;               // how often `reported_waits` has changed
     Duration check_interval{};
     bool is_in_deadlock = false;  // the result of the last check
+    bool is_blocked = false;      // it was waiting for its key at the last check
   };
 
   void check_for_deadlock() {
     keys::KeyService& service = *context_.key_service;
     const bool waits = forwarding_.is<forward::AwaitingKey>();
+    set_blocked(waits);
     const auto paths = waits ? awaited_turns() : service.waits_of(deadlock_check_->transaction_id);
     if (waits && refuse_if_deadlocked(paths) == Next::stop) return;
     report_waits(write_waits(paths));
@@ -89,6 +93,12 @@ class WaitsStage final : public Stage {
         slows_down ? Duration(limits::deadlock_check_longest) : limits::deadlock_check_usual);
     deadlock_check_->next_check.after(deadlock_check_->is_in_deadlock ? limits::deadlock_check
                                                                       : deadlock_check_->check_interval);
+  }
+
+  // The request that has the key's turn may be waiting for one of the app's slots that is being kept free for calls.
+  void set_blocked(bool is_blocked) {
+    if (std::exchange(deadlock_check_->is_blocked, is_blocked) != is_blocked)
+      context_.app_queue->add_blocked_calls(is_blocked ? 1 : -1);
   }
 
   // A call that comes back to the key of one of its callers needs no turn. It may still wait for the key's

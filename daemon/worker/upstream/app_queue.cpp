@@ -10,12 +10,12 @@ namespace ringside::worker {
 
 AppSlots::Acquired AppSlots::acquire(Claim& claim, Wakeups& wakeups, bool may_wait) {
   const std::lock_guard lock(mutex_);
-  if (policy_.try_acquire(claim.workload_)) return Acquired::at_once;
+  if (policy_.try_acquire(claim.workload_, claim.flow_)) return Acquired::at_once;
   record_wait(Clock::now());
   if (!may_wait) return Acquired::refused;
-  const bool is_busy_with_other_work = policy_.is_busy_with_other_work();
+  const bool is_busy_with_other_work = policy_.is_busy_with_other_work(claim.workload_);
   claim.wakeups_ = &wakeups;
-  claim.ticket_ = policy_.push(claim.workload_, &claim);
+  claim.ticket_ = policy_.push(claim.workload_, &claim, claim.flow_);
   return is_busy_with_other_work ? Acquired::waits_for_other_work : Acquired::waits;
 }
 
@@ -23,8 +23,20 @@ AppSlots::Acquired AppSlots::acquire(Claim& claim, Wakeups& wakeups, bool may_wa
 // connection to the app.
 void AppSlots::release(Claim& claim) {
   const std::lock_guard lock(mutex_);
-  if (claim.ticket_) return policy_.remove(*std::exchange(claim.ticket_, std::nullopt));
-  policy_.release(claim.workload_);
+  if (claim.ticket_)
+    policy_.remove(*std::exchange(claim.ticket_, std::nullopt));
+  else
+    policy_.release(claim.workload_, claim.flow_);
+  grant_free_slots();
+}
+
+void AppSlots::add_blocked_calls(int change) {
+  const std::lock_guard lock(mutex_);
+  policy_.add_blocked_calls(change);
+  grant_free_slots();
+}
+
+void AppSlots::grant_free_slots() {
   while (const auto next = policy_.pop()) {
     (*next)->ticket_.reset();
     (*next)->wakeups_->wake(**next);
@@ -40,7 +52,7 @@ AppQueue::Verdict AppQueue::enter(Request& request, std::optional<std::uint32_t>
   }
   if (!slots_ || request.has_slot_) return Verdict::go;
   // Only requests count towards app.queue. Whoever sends the other kinds limits them, and would just send them again.
-  const bool is_request = request.workload_ == forward::Workload::request;
+  const bool is_request = !forward::can_wait(request.workload_);
   const auto acquired =
       slots_->acquire(request, wakeups_,
                       !is_request || request.completes_move_ || queued_requests_ < context_.config.app.queue);
@@ -151,7 +163,7 @@ void AppQueue::update_queue_metric() {
 void AppQueue::dequeue(Request& request) {
   request.queued_in_ = nullptr;
   --queued_;
-  queued_requests_ -= request.workload_ == forward::Workload::request;
+  queued_requests_ -= !forward::can_wait(request.workload_);
   if (request.completes_move_) queued_moves_.erase(queued_moves_.iterator_to(request));
   update_queue_metric();
 }

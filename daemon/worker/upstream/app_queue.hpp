@@ -38,7 +38,9 @@ class AppSlots {
   // One request's claim to a slot. Its on_wake() is called if it gets the slot after waiting.
   class Claim : public Wakeups::Waiter {
    protected:
-    forward::Workload workload_ = forward::Workload::request;  // set it before acquire()
+    // Set these two before acquire(), and keep them until release(). See SlotPolicy.
+    forward::Workload workload_ = forward::Workload::request;
+    std::string flow_;
 
    private:
     friend class AppSlots;
@@ -61,6 +63,7 @@ class AppSlots {
   [[nodiscard]] Acquired acquire(Claim&, Wakeups&, bool may_wait);
   // Gives up the claim's slot, or its place in the queue.
   void release(Claim&);
+  void add_blocked_calls(int change);  // see SlotPolicy
 
   // Admits a request to the share, whether it already holds a slot or is waiting for one. Returns false if
   // the share is full. If the app has only one slot, none can be set aside, so uploads aren't limited.
@@ -86,6 +89,12 @@ class AppSlots {
   }
   void remove_unread() noexcept { unread_responses_.fetch_sub(1); }
 
+  // Records that the app has been slow to give an ordinary response to a request for an event stream.
+  void record_false_stream(Instant now) noexcept { last_false_stream_at_.store(now); }
+  [[nodiscard]] bool has_false_stream(Instant since) const noexcept {
+    return last_false_stream_at_.load() > since;
+  }
+
   void count_response() noexcept { responses_.fetch_add(1, std::memory_order_relaxed); }
   // The number of the app's responses so far, or nullopt if no request has a slot.
   [[nodiscard]] std::optional<std::uint64_t> progress() const {
@@ -101,12 +110,14 @@ class AppSlots {
   }
 
  private:
+  void grant_free_slots();  // requires the mutex
+
   const int total_slots_;
   std::atomic<std::uint64_t> responses_ = 0;
   std::atomic<int> in_share_ = 0, unread_responses_ = 0;
   std::atomic<int> event_streams_in_share_ = 0;  // how many of in_share_ are event stream requests
   const int share_size_;
-  std::atomic<Instant> last_wait_at_{};
+  std::atomic<Instant> last_wait_at_{}, last_false_stream_at_{Instant::min()};
   mutable std::mutex mutex_;
   forward::SlotPolicy<Claim*> policy_;
 };
@@ -182,6 +193,13 @@ class AppQueue final : public net::Flushable {
   [[nodiscard]] bool is_wanted(const Request& request, Instant since) const {
     return request.has_slot_ && slots_->has_contention(since);
   }
+
+  void add_blocked_calls(int change) {  // see SlotPolicy
+    if (slots_) slots_->add_blocked_calls(change);
+  }
+  // Like the functions of AppSlots. Only for requests that have had a slot.
+  void record_false_stream(Instant now) { slots_->record_false_stream(now); }
+  [[nodiscard]] bool has_false_stream(Instant since) const { return slots_->has_false_stream(since); }
 
   void flush() override;  // gives the reserve slot to a request that is waiting for it
 

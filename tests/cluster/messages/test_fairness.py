@@ -80,6 +80,68 @@ class Backlogs(OwnMembers):
         self.wait_path("/code")
         self.assertLess(self.gate.paths.index("/code"), 30)  # nine were already on their way
 
+    def test_a_job_goes_ahead_of_a_backlog_while_requests_leave_one_slot_for_jobs(self):
+        self.start("a", "--app-max-concurrency", "8", *PATIENT)
+        hold = Hold(self)
+        for _ in range(7):
+            self.in_background(self.post, self.key(handler=hold))
+        self.wait(lambda: len(hold.requests) == 7, "the requests are running")
+        self.export(20)
+        self.wait(lambda: metric(self.a, "ringside_app_queue") == 5, "five jobs are next in line")
+        self.sent(send(self.a, self.key(), path="/code"))
+        self.wait(lambda: metric(self.a, "ringside_app_queue") == 6, "the other job is in line too")
+        self.gate.let_finish(1)
+        self.wait_path("/code")
+
+    def calling(self, handler, before=lambda: None):
+        """Returns a handler that calls a new key with the given one."""
+        callee = self.key(handler=handler)
+        return lambda request: (before(), call(request.host, "POST", f"/v1/route/{callee}/", **request.chain).status)[1]
+
+    def test_jobs_whose_calls_make_calls_do_not_deadlock(self):
+        self.start("a", "--app-max-concurrency", "8", *PATIENT)
+        together = threading.Barrier(6)
+        keys = [self.key(handler=self.calling(self.calling(respond()), together.wait)) for _ in range(6)]
+        for key in keys:
+            self.sent(send(self.a, key))
+        for key in keys:
+            self.wait_states(key)
+        self.assertEqual([len(self.bodies(key)) for key in keys], [1] * 6)
+
+    def test_the_calls_of_jobs_leave_a_slot_for_requests(self):
+        self.start("a", "--app-max-concurrency", "8", *PATIENT)
+        together, hold = threading.Barrier(6), Hold(self)
+        for _ in range(6):
+            self.sent(send(self.a, self.key(handler=self.calling(hold, together.wait))))
+        self.wait(lambda: len(hold.requests) + metric(self.a, "ringside_app_queue") == 6, "all jobs have made their calls")
+        self.assertEqual(self.post(self.key()).status, 200)
+
+    def test_requests_that_make_calls_do_not_wait_for_a_backlog(self):
+        self.start("a", "--app-max-concurrency", "8", *PATIENT)
+        self.assertEqual(self.post(self.key(handler=self.calling(respond()))).status, 200)
+        self.export(20)
+        self.wait_begun(6)
+        holds = [Hold(self, after=self.calling(respond())) for _ in range(2)]
+        answers = [self.in_background(self.post, self.key(handler=hold)) for hold in holds]
+        self.wait(lambda: sum(len(hold.requests) for hold in holds) + metric(self.a, "ringside_app_queue") == 2, "both have arrived")
+        for hold in holds:
+            hold.release()
+        self.assertEqual([answer.result().status for answer in answers], [200, 200])
+
+    def test_a_call_is_not_stuck_behind_a_request_that_leaves_the_last_slot_to_it(self):
+        self.start("a", "--app-max-concurrency", "8", *PATIENT)
+        self.assertEqual(self.post(self.key(handler=self.calling(respond()))).status, 200)
+        self.export(20)
+        self.wait_begun(6)
+        shared = self.key()
+        hold = Hold(self, after=lambda request: call(self.a, "POST", f"/v1/route/{shared}/", **request.chain).status)
+        first = self.in_background(self.post, self.key(handler=hold))
+        hold.arrived()
+        second = self.in_background(self.post, shared)
+        self.wait(lambda: self.steps(shared) == ["queue"], "the second request has its key's turn, but no slot")
+        hold.release()
+        self.assertEqual((first.result().status, second.result().status), (200, 200))
+
     def test_cancelled_jobs_keep_their_slots_while_their_handlers_run(self):
         self.start("a", "--app-max-concurrency", "4", *PATIENT)
         jobs = {key: self.sent(send(self.a, key, path="/export")) for key in (self.key() for _ in range(3))}

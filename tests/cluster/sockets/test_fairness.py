@@ -235,6 +235,22 @@ class FullOutboxes(Fairness):
 
 
 class Strangers(Fairness):
+    def test_a_flood_of_messages_in_many_rooms_does_not_get_ahead_of_other_clients(self):
+        self.start("a", "--app-max-concurrency", "2", *PATIENT)
+        permits, handled = threading.Semaphore(0), []
+        self.addCleanup(permits.release, 1000)
+        flood = [self.connect(self.room(message=lambda _: handled.append(1) or permits.acquire() and 200)) for _ in range(20)]
+        victim = self.connect(self.room())
+        for client in flood:
+            client.send("1", "2", "3")
+        self.wait_for_messages(60)
+        permits.release(20)  # nothing was waiting behind the first messages when they were sent
+        self.wait(lambda: len(handled) == 21 and metric(self.a, "ringside_app_queue") == 19, "the second messages are in line")
+        victim.send("hello")
+        self.wait(lambda: metric(self.a, "ringside_app_queue") == 20, "the other client's message is in line too")
+        permits.release()
+        victim.expect("hello")
+
     def test_a_client_does_not_wait_for_the_closes_of_other_rooms(self):
         self.start("a", "--app-max-concurrency", "8", *PATIENT)
         crowd = [self.connect(self.room(close=self.blocked())) for _ in range(20)]

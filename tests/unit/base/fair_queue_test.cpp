@@ -67,6 +67,22 @@ TEST_CASE("the flows of one group leave half of the reserve to others") {
   CHECK(queue.pop() == 'h');
 }
 
+TEST_CASE("a reserve of one slot can go to a group's second flow, but not to a crowd") {
+  FairQueue<char> queue({.slots = 2, .reserve = 1, .group_separator = ':'});
+  const bool is_crowd = GENERATE(false, true);
+  REQUIRE((queue.try_acquire("g:1") && queue.try_acquire(is_crowd ? "g:2" : "g:1")));
+  CHECK(queue.try_acquire("g:3") == !is_crowd);
+}
+
+TEST_CASE("a flow that returns a slot goes behind one that has arrived meanwhile") {
+  Queue queue({.slots = 1});
+  queue.add("aa");
+  REQUIRE(queue.pop_all() == "a");
+  queue.add("b");
+  queue.release('a');
+  CHECK(queue.pop_all() == "b");
+}
+
 TEST_CASE("a free slot goes to the flow that holds the fewest") {
   Queue queue({.slots = 4});
   queue.add("aaaaaa");

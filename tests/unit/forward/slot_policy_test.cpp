@@ -19,6 +19,9 @@ struct Slots : forward::SlotPolicy<forward::Workload> {
     while (const auto next = pop()) ++started.at(static_cast<std::size_t>(*next));
     return started;
   }
+  void start(forward::Workload workload, int count) {
+    for (int i = 0; i < count; ++i) REQUIRE(try_acquire(workload));
+  }
 };
 
 }  // namespace
@@ -68,6 +71,57 @@ TEST_CASE("requests wait longer for jobs than for each other, unless they overlo
   CHECK(slots.is_busy_with_other_work());
   slots.add(request, 4);
   CHECK_FALSE(slots.is_busy_with_other_work());
+}
+
+TEST_CASE("a job of another queue gets the next slot for jobs, ahead of a backlog that came first") {
+  forward::SlotPolicy<char> slots(1);
+  REQUIRE(slots.try_acquire(job, "export:a"));
+  for (const char* queue : {"export:a", "export:b", "export:c"}) (void)slots.push(job, 'e', queue);
+  slots.remove(slots.push(job, 'x', "cancelled"));
+  (void)slots.push(job, 'c', "code");
+  CHECK(slots.waiting() == 4);
+  slots.release(job, "export:a");
+  CHECK(slots.pop() == 'c');
+}
+
+TEST_CASE("the calls of jobs leave the last slot to a request or to a call of their own") {
+  Slots slots(8);
+  slots.start(job, 6);
+  slots.start(call, 1);
+  slots.add(call, 5);
+  CHECK_FALSE(slots.pop());
+  CHECK(slots.try_acquire(GENERATE(request, nested_call)));
+}
+
+TEST_CASE("no job starts while calls need the slots") {
+  Slots slots(8);
+  slots.start(job, 4);
+  slots.start(call, 3);
+  slots.add(job, 9);
+  slots.add(call, 1);
+  slots.release(job);
+  CHECK(slots.pop() == call);
+  CHECK_FALSE(slots.pop());
+}
+
+TEST_CASE("beside jobs, the requests to an app that makes calls leave a slot for those") {
+  Slots slots(8);
+  slots.start(call, 1);
+  slots.release(call);
+  slots.start(job, 6);
+  slots.start(request, 1);
+  CHECK_FALSE(slots.try_acquire(request));
+  CHECK(slots.try_acquire(call));
+}
+
+TEST_CASE("a call isn't told to wait for jobs if all of them may be waiting for calls") {
+  Slots slots(3);
+  slots.start(job, 2);
+  slots.start(call, 1);
+  CHECK(slots.is_busy_with_other_work(nested_call));
+  slots.add(call, 1);
+  CHECK_FALSE(slots.is_busy_with_other_work(nested_call));
+  CHECK(slots.is_busy_with_other_work(request));
 }
 
 }  // namespace ringside::slot_policy_test

@@ -130,6 +130,23 @@ TEST_CASE("a complete request keeps its slot after its client has left, until th
   CHECK(rig.held() == "");
 }
 
+TEST_CASE("once a slow page has been asked for an event stream, such requests keep their slots") {
+  Rig rig([](Config& config) { config.app.max_concurrency = 2; });
+  const Ask events{.method = "GET", .path = "/e", .fields = {{"Accept", "text/event-stream"}}};
+  rig.send(events);
+  rig.send(events);
+  rig.run_until([&] { return rig.tries.size() == 2; });
+  rig.at(0).respond();
+  rig.send(events);
+  bool has_waited = false;
+  net::Timer timer(rig.context.timers, [&] { has_waited = true; });
+  timer.after(limits::stream_grace * 3 / 2);
+  rig.run_until([&] { return has_waited; });
+  CHECK(rig.tries.size() == 2);
+  rig.at(1).respond();
+  rig.run_until([&] { return rig.tries.size() == 3; });
+}
+
 TEST_CASE("the end of an event stream's request whose client has left is no timeout of the app") {
   Rig rig(with_one_slot);
   rig.send({.method = "GET", .fields = {{"Accept", "text/event-stream"}}}).exchange.leave();
