@@ -137,8 +137,9 @@ TEST_CASE("under random use the limits hold, no usable slot stays free, and each
     } else {
       queue.push(flow, {flow, waiting[flow].emplace_back(step)});
     }
-    for (; const auto next = queue.pop(); waiting[next->first].pop_front()) {
+    while (const auto next = queue.pop()) {
       REQUIRE(next->second == waiting[next->first].front());
+      waiting[next->first].pop_front();
       ++running[next->first];
     }
     REQUIRE(queue.running() <= limits.slots + limits.reserve);
