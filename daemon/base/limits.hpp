@@ -145,6 +145,10 @@ inline constexpr std::uint64_t stall_bytes = 16 * 1024;
 // How often a stalled request checks whether another request needs its slot, and an upload checks whether it
 // can get a slot.
 inline constexpr auto slot_check_pause = 10ms;
+inline constexpr auto slot_deadlock_check =
+    50ms;  // how often a call that is waiting for a slot checks for a deadlock
+inline constexpr auto slot_overdue =
+    1s;  // after this wait, a request may take the slot that is kept for calls
 inline constexpr int slots_per_reserved = 4;  // one in this many app slots is off limits to uploads
 // Most connections examined when looking for one to evict.
 inline constexpr std::size_t connections_compared = 64;

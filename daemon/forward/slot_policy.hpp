@@ -5,7 +5,7 @@
 // is left, and about a ninth of the slots when nothing is. Jobs and events also leave one slot free, because a handler
 // can't be interrupted when a request arrives. A call from a handler goes first, because its caller is holding a slot.
 //
-// Within each kind of work, flows such as the queues of jobs take turns.
+// Within each kind of work, flows such as the queues of jobs take turns. The flow of a call must identify its caller.
 #pragma once
 
 #include <algorithm>
@@ -29,6 +29,10 @@ enum class Workload : std::uint8_t {
   return workload == Workload::event || workload == Workload::job;
 }
 
+[[nodiscard]] constexpr bool is_call(Workload workload) {
+  return workload == Workload::call || workload == Workload::nested_call;
+}
+
 template <class Entry>
 class SlotPolicy {
  public:
@@ -41,7 +45,7 @@ class SlotPolicy {
     queue_.declare(request, 1);
     queue_.declare(event, 1);
     queue_.declare(job, 8);
-    queue_.declare(call, 0);
+    queue_.declare(call, 0);  // without a cost, calls go before any kind that already holds a slot
     queue_.declare(nested_call, 0);
     for (Kind& each : kinds_) each.flows.declare("", 1);
     update_limits();
@@ -52,15 +56,18 @@ class SlotPolicy {
     if (!queue_.try_acquire(workload)) return false;
     const bool has_slot = kind(workload).flows.try_acquire(flow);
     RINGSIDE_ASSERT(has_slot);
+    if (is_call(workload)) count_calls_of(flow, 1);
     update_limits_after(workload);
     return true;
   }
   [[nodiscard]] Ticket push(Workload workload, Entry entry, std::string_view flow = {}) {
     const Ticket ticket{workload, kind(workload).flows.push(flow, std::move(entry))};
+    if (is_call(workload)) count_calls_of(flow, 1);
     update_place(workload);
     return ticket;
   }
   void remove(Ticket ticket) {
+    if (is_call(ticket.workload)) count_calls_of(ticket.in_flow.flow->first, -1);
     kind(ticket.workload).flows.remove(ticket.in_flow);
     update_place(ticket.workload);
   }
@@ -69,28 +76,38 @@ class SlotPolicy {
     if (!workload) return std::nullopt;
     auto entry = kind(*workload).flows.pop();
     kind(*workload).place.reset();
+    if (*workload == request) is_request_overdue_ = false;
     update_place(*workload);
     return entry;
   }
   void release(Workload workload, std::string_view flow = {}) {
     queue_.release(workload);
     kind(workload).flows.release(flow);
+    if (is_call(workload)) count_calls_of(flow, -1);
     update_limits_after(workload);
   }
 
-  // Changes the number of calls that are waiting for their key's turn. Call pop() afterwards.
-  void add_blocked_calls(int change) {
+  // Changes the number of this caller's calls that are waiting for their key's turn. Call pop() afterwards.
+  void add_blocked_calls(std::string_view caller, int change) {
     blocked_calls_ += change;
-    RINGSIDE_ASSERT(blocked_calls_ >= 0);
+    count_calls_of(caller, change);
+    update_limits();
+  }
+  // Lets the next waiting request have the slot that is being kept for calls. The requests before it may never make a
+  // call, or it may be their call and not say so. Call pop() afterwards.
+  void admit_overdue_request() {
+    is_request_overdue_ = waiting(request) > 0;
     update_limits();
   }
 
-  // Whether a request or a call that has to wait now would mainly be waiting for jobs or events. Refusing it wouldn't shed
-  // any load then. If many requests are waiting already, they are overloading the app by themselves.
-  [[nodiscard]] bool is_busy_with_other_work(Workload workload = request) const {
-    if (workload != request && may_deadlock()) return false;
+  // Whether a request that has to wait now would mainly be waiting for jobs or events. Refusing it wouldn't shed any
+  // load then. If many requests are waiting already, they are overloading the app by themselves.
+  [[nodiscard]] bool is_busy_with_other_work() const {
     return running(job) + running(event) + waiting(job) > 0 && waiting(request) < 2 * slots_;
   }
+  // Whether every handler may be waiting for a call. A caller can be on another member, but as long as every member has
+  // fewer callers than handlers, some handler in the cluster can finish.
+  [[nodiscard]] bool may_be_deadlocked() const { return calls_by_caller_.size() >= running(); }
 
   [[nodiscard]] std::size_t running() const { return queue_.running(); }
   [[nodiscard]] std::size_t waiting() const {
@@ -119,9 +136,12 @@ class SlotPolicy {
     return running(call) + running(nested_call) + waiting(call) + waiting(nested_call);
   }
 
-  // Whether one more call could leave every handler waiting for another. Each call blocks at most one handler, so as long
-  // as every member has fewer calls than handlers, some handler in the cluster can finish.
-  [[nodiscard]] bool may_deadlock() const { return calls() + 1 >= running(); }
+  void count_calls_of(std::string_view caller, int change) {
+    const auto calls = calls_by_caller_.try_emplace(std::string(caller)).first;
+    calls->second += change;
+    RINGSIDE_ASSERT(calls->second >= 0);
+    if (calls->second == 0) calls_by_caller_.erase(calls);
+  }
 
   void update_place(Workload workload) {
     Kind& changed = kind(workload);
@@ -129,11 +149,12 @@ class SlotPolicy {
       queue_.remove(*std::exchange(changed.place, std::nullopt));
     else if (changed.flows.waiting() > 0 && !changed.place)
       changed.place = queue_.push(workload, workload);
+    if (waiting(request) == 0) is_request_overdue_ = false;
     update_limits_after(workload);
   }
 
   void update_limits_after(Workload workload) {
-    app_makes_calls_ = app_makes_calls_ || workload == call || workload == nested_call;
+    app_makes_calls_ = app_makes_calls_ || is_call(workload);
     if (workload != request || app_makes_calls_) update_limits();
   }
 
@@ -141,31 +162,42 @@ class SlotPolicy {
     const std::size_t most = std::max<std::size_t>(1, slots_ - 1);
     const auto left_by = [&](std::size_t taken) { return most - std::min(most, taken); };
     const auto at_least_one = [](std::size_t limit) { return std::max<std::size_t>(1, limit); };
-
-    // A call may be waiting for the very work that we would hold back for the sake of calls.
-    const bool plans_for_calls = app_makes_calls_ && blocked_calls_ == 0;
+    const auto without_last_slot = [&](Workload each) {
+      return at_least_one(left_by(running() - running(each)));
+    };
 
     // Events can always have one slot, or long jobs could silence every connection. They also leave one for jobs, unless
-    // the app has too few for that. We can't tell whose calls are whose, so all of them count towards these two limits.
+    // the app has too few for that.
     const std::size_t for_jobs = std::max<std::size_t>(slots_ > 4 ? 1 : 0, running(job));
-    const std::size_t for_calls = plans_for_calls ? calls() : 0;
-    queue_.set_flow_limit(event, at_least_one(left_by(for_jobs + for_calls)));
-    queue_.set_flow_limit(
-        job, std::min(left_by(running(event)), at_least_one(left_by(running(event) + for_calls))));
+    std::size_t events = at_least_one(left_by(for_jobs)), jobs = left_by(running(event));
+    std::size_t requests = slots_, first_calls = slots_;
 
-    // Jobs and events can hold their slots for a long time, and leave few for the rest. If requests took all of those,
-    // their own calls would be stuck, and if calls did, requests would be. So the last slot is for a kind that has none.
-    const bool keeps_last_slot = plans_for_calls && running(job) + running(event) > 0;
-    for (const Workload each : {request, call})
-      queue_.set_flow_limit(each,
-                            keeps_last_slot ? at_least_one(left_by(running() - running(each))) : slots_);
+    // Jobs and events can hold their slots for a long time, and leave few for the rest. If requests took all of those, their
+    // own calls would be stuck, and if calls did, requests would be. So the last slot is for a kind that has none. But we
+    // hold nothing back while a call is waiting for its key, whose turn may belong to the very work that we'd hold back.
+    if (app_makes_calls_ && blocked_calls_ == 0 && running(job) + running(event) > 0) {
+      if (!is_request_overdue_) requests = without_last_slot(request);
+      first_calls = without_last_slot(call);
+      // We can't tell whose calls are whose, so all of them count against jobs and events.
+      events = at_least_one(left_by(for_jobs + calls()));
+      jobs = std::min(jobs, at_least_one(left_by(running(event) + calls())));
+      if (waiting(request) > 0) {  // or they would take the slot that the request has to leave free
+        events = std::min(events, without_last_slot(event));
+        jobs = std::min(jobs, without_last_slot(job));
+      }
+    }
+    queue_.set_flow_limit(request, requests);
+    queue_.set_flow_limit(event, events);
+    queue_.set_flow_limit(job, jobs);
+    queue_.set_flow_limit(call, first_calls);
   }
 
   const std::size_t slots_;
   FairQueue<Workload, Workload> queue_;
-  std::array<Kind, 5> kinds_;  // indexed by Workload
-  bool app_makes_calls_ = false;
-  int blocked_calls_ = 0;
+  std::array<Kind, 5> kinds_;                   // indexed by Workload
+  std::map<std::string, int> calls_by_caller_;  // those that are running, waiting for a slot or blocked
+  int blocked_calls_ = 0;                       // waiting for their key's turn
+  bool app_makes_calls_ = false, is_request_overdue_ = false;
 };
 
 }  // namespace ringside::forward

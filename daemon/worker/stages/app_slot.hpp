@@ -15,18 +15,25 @@
 
 namespace ringside::worker {
 
+// Returns the last of the ids in a Ringside-Call-Chain, which are separated by spaces.
+[[nodiscard]] inline std::string_view last_caller(std::string_view chain) {
+  return chain.substr(chain.rfind(' ') + 1);
+}
+
 class AppSlotStage final : public Stage, AppQueue::Request {
  public:
   AppSlotStage(HttpExchange& exchange, TimingStage& timing)
       : Stage(exchange),
         timing_(timing),
         share_retry_timer_(context_.timers, [this] { on_share(); }),
-        stream_grace_timer_(context_.timers, [this] { end_stream_grace(); }) {}
+        stream_grace_timer_(context_.timers, [this] { end_stream_grace(); }),
+        recheck_timer_(context_.timers, [this] { recheck_wait(); }) {}
 
   // Gives up the slot, or the place in the queue for one.
   void release() {
     share_retry_timer_.cancel();
     stream_grace_timer_.cancel();
+    recheck_timer_.cancel();
     context_.app_queue->leave(*this);
   }
   // Stops counting the request towards its key's limit (forward.queue_per_key).
@@ -49,7 +56,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
         source.internal_request != nullptr ? source.internal_request->slot_wait : Millis();
     completes_move_ = source.internal_request != nullptr && source.internal_request->completes_move;
     workload_ = workload();
-    flow_ = request_.flow;
+    flow_ = forward::is_call(workload_) ? last_caller(request_.metadata.callers) : request_.flow;
     has_outlasted_grace_ = false;
   }
 
@@ -79,7 +86,10 @@ class AppSlotStage final : public Stage, AppQueue::Request {
       case AppQueue::Verdict::wait_longer:
         // The other half of the time is left for the handler.
         wait_for_slot((forwarding_.deadline() - Clock::now()) / 2);
-        if (forward::can_wait(workload_)) act(forward::CountAsQueued{});
+        if (forward::can_wait(workload_))
+          act(forward::CountAsQueued{});
+        else
+          schedule_recheck();
         break;
       case AppQueue::Verdict::key_full:
         exchange_.limit_reached(api::Code::key_queue_full, context_.metrics.full_key,
@@ -125,7 +135,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
     leave_key_limit();
     if (has_slot()) context_.app_queue->note_response();
     if (has_outlasted_grace_ && response.head.status < 500 && !is_event_stream_response(response.head))
-      context_.app_queue->record_false_stream(Clock::now());
+      context_.app_queue->slots()->record_false_stream(Clock::now());
     if (outlives_client_) {
       exchange_.finish();
       return Next::stop;
@@ -180,7 +190,36 @@ class AppSlotStage final : public Stage, AppQueue::Request {
 
  private:
   // Called when the queued request gets its slot.
-  void on_slot() override { act(forwarding_.slot_free(exchange_.facts())); }
+  void on_slot() override {
+    recheck_timer_.cancel();
+    act(forwarding_.slot_free(exchange_.facts()));
+  }
+
+  void schedule_recheck() {
+    recheck_timer_.after(forward::is_call(workload_) ? Duration(limits::slot_deadlock_check)
+                                                     : limits::slot_overdue);
+  }
+
+  // A long wait for jobs or events is only worthwhile if it can end. This polls, because whether it can depends on the
+  // requests of all workers.
+  void recheck_wait() {
+    if (!forwarding_.is<forward::AwaitingSlot>()) return;
+    AppSlots& slots = *context_.app_queue->slots();
+    if (!forward::is_call(workload_))
+      slots.admit_overdue_request();
+    else if (slots.may_be_deadlocked(*this))
+      return refuse_deadlocked_call();
+    schedule_recheck();
+  }
+
+  void refuse_deadlocked_call() {
+    release();
+    const forward::Action next = forwarding_.slot_free(exchange_.facts());
+    if (!std::holds_alternative<forward::Proceed>(next)) return void(act(next));
+    exchange_.limit_reached(
+        api::Code::overloaded, context_.metrics.full_queue_wait,
+        "all of the app's slots (app.max_concurrency) are taken by handlers that are waiting for calls");
+  }
 
   [[nodiscard]] forward::Workload workload() const {
     using enum forward::Workload;
@@ -205,7 +244,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   void end_stream_grace() {
     has_outlasted_grace_ = wants_event_stream() && forwarding_.is<forward::Attempting>();
     if (has_outlasted_grace_ &&
-        context_.app_queue->has_false_stream(Clock::now() - context_.config.forward.timeout))
+        context_.app_queue->slots()->has_false_stream(Clock::now() - context_.config.forward.timeout))
       return stream_grace_timer_.after(limits::stream_grace);
     release();
   }
@@ -249,6 +288,7 @@ class AppSlotStage final : public Stage, AppQueue::Request {
   TimingStage& timing_;
   net::Timer share_retry_timer_;   // resumes an upload that completed while waiting for the upload share
   net::Timer stream_grace_timer_;  // pending while a request for an event stream has a slot and no response
+  net::Timer recheck_timer_;       // pending while a request or a call is waiting for jobs or events
   // How long a request generated by this node may wait for a slot, if longer than forward.queue_wait.
   Millis internal_request_wait_{};
   std::optional<std::uint64_t> app_progress_at_wait_;  // AppQueue::progress() when the wait began

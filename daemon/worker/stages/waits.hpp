@@ -74,8 +74,8 @@ class WaitsStage final : public Stage {
     std::string reported_waits{};  // the Ringside-Waits value last reported to the caller's node
     int changes = 0;               // how often `reported_waits` has changed
     Duration check_interval{};
-    bool is_in_deadlock = false;  // the result of the last check
-    bool is_blocked = false;      // it was waiting for its key at the last check
+    bool is_in_deadlock = false;                  // the result of the last check
+    std::optional<std::string> blocked_caller{};  // set if the call was waiting for its key at the last check
   };
 
   void check_for_deadlock() {
@@ -97,8 +97,12 @@ class WaitsStage final : public Stage {
 
   // The request that has the key's turn may be waiting for one of the app's slots that is being kept free for calls.
   void set_blocked(bool is_blocked) {
-    if (std::exchange(deadlock_check_->is_blocked, is_blocked) != is_blocked)
-      context_.app_queue->add_blocked_calls(is_blocked ? 1 : -1);
+    AppSlots* const slots = context_.app_queue->slots();
+    std::optional<std::string>& caller = deadlock_check_->blocked_caller;
+    if (slots == nullptr || is_blocked == caller.has_value()) return;
+    if (is_blocked) caller = last_caller(request_.metadata.callers);
+    slots->add_blocked_calls(*caller, is_blocked ? 1 : -1);
+    if (!is_blocked) caller.reset();
   }
 
   // A call that comes back to the key of one of its callers needs no turn. It may still wait for the key's

@@ -13,7 +13,7 @@ AppSlots::Acquired AppSlots::acquire(Claim& claim, Wakeups& wakeups, bool may_wa
   if (policy_.try_acquire(claim.workload_, claim.flow_)) return Acquired::at_once;
   record_wait(Clock::now());
   if (!may_wait) return Acquired::refused;
-  const bool is_busy_with_other_work = policy_.is_busy_with_other_work(claim.workload_);
+  const bool is_busy_with_other_work = policy_.is_busy_with_other_work();
   claim.wakeups_ = &wakeups;
   claim.ticket_ = policy_.push(claim.workload_, &claim, claim.flow_);
   return is_busy_with_other_work ? Acquired::waits_for_other_work : Acquired::waits;
@@ -30,10 +30,21 @@ void AppSlots::release(Claim& claim) {
   grant_free_slots();
 }
 
-void AppSlots::add_blocked_calls(int change) {
+void AppSlots::add_blocked_calls(std::string_view caller, int change) {
   const std::lock_guard lock(mutex_);
-  policy_.add_blocked_calls(change);
+  policy_.add_blocked_calls(caller, change);
   grant_free_slots();
+}
+
+void AppSlots::admit_overdue_request() {
+  const std::lock_guard lock(mutex_);
+  policy_.admit_overdue_request();
+  grant_free_slots();
+}
+
+bool AppSlots::may_be_deadlocked(const Claim& waiting) const {
+  const std::lock_guard lock(mutex_);
+  return waiting.ticket_ && policy_.may_be_deadlocked();
 }
 
 void AppSlots::grant_free_slots() {

@@ -63,7 +63,12 @@ class AppSlots {
   [[nodiscard]] Acquired acquire(Claim&, Wakeups&, bool may_wait);
   // Gives up the claim's slot, or its place in the queue.
   void release(Claim&);
-  void add_blocked_calls(int change);  // see SlotPolicy
+
+  // For these three, see SlotPolicy.
+  void add_blocked_calls(std::string_view caller, int change);
+  void admit_overdue_request();
+  [[nodiscard]] bool may_be_deadlocked(
+      const Claim& waiting) const;  // false if the claim has just got its slot
 
   // Admits a request to the share, whether it already holds a slot or is waiting for one. Returns false if
   // the share is full. If the app has only one slot, none can be set aside, so uploads aren't limited.
@@ -194,12 +199,8 @@ class AppQueue final : public net::Flushable {
     return request.has_slot_ && slots_->has_contention(since);
   }
 
-  void add_blocked_calls(int change) {  // see SlotPolicy
-    if (slots_) slots_->add_blocked_calls(change);
-  }
-  // Like the functions of AppSlots. Only for requests that have had a slot.
-  void record_false_stream(Instant now) { slots_->record_false_stream(now); }
-  [[nodiscard]] bool has_false_stream(Instant since) const { return slots_->has_false_stream(since); }
+  // The slots of all workers. Null if app.max_concurrency is not set.
+  [[nodiscard]] AppSlots* slots() const { return slots_.get(); }
 
   void flush() override;  // gives the reserve slot to a request that is waiting for it
 

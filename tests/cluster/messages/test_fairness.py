@@ -142,6 +142,46 @@ class Backlogs(OwnMembers):
         hold.release()
         self.assertEqual((first.result().status, second.result().status), (200, 200))
 
+    def test_the_parallel_calls_of_one_job_wait_for_each_other(self):
+        self.start("a", "--app-max-concurrency", "4", *PATIENT)
+        hold, answers = Hold(self), []
+        callees = [self.key(handler=hold) for _ in range(10)]
+
+        def fan_out(request):
+            calls = [self.in_background(call, self.a, "POST", f"/v1/route/{key}/", **request.chain) for key in callees]
+            answers.extend([each.result().status for each in calls])
+
+        self.sent(send(self.a, self.key(handler=fan_out)))
+        self.wait(lambda: len(hold.requests) + metric(self.a, "ringside_app_queue") == 10, "all calls have arrived")
+        self.assertEqual(self.post(self.key()).status, 200)
+        late = self.in_background(self.post, self.key(handler=hold))
+        self.wait(lambda: len(hold.requests) == 3, "the last slot is taken")
+        self.assertEqual(self.post(self.key(), Ringside_Timeout="1s").status, 503)  # the calls have waited longer than that
+        hold.release()
+        self.assertEqual((self.wait(lambda: answers, "the job is done"), late.result().status), ([200] * 10, 200))
+
+    def test_a_call_is_refused_if_every_handler_is_waiting_for_one(self):
+        self.start("a", "--app-max-concurrency", "4", *PATIENT)
+        shared, together, answers = self.key(), threading.Barrier(4), []
+
+        def handler(request):
+            together.wait()
+            answers.append(call(self.a, "POST", f"/v1/route/{shared}/", **request.chain))
+
+        for _ in range(3):
+            self.sent(send(self.a, self.key(handler=handler)))
+        self.assertEqual(self.post(self.key(handler=handler)).status, 200)
+        self.wait(lambda: len(answers) == 4, "all calls have ended")
+        self.assertEqual(sorted(answer.status for answer in answers), [200, 200, 200, 503])
+        self.assertIn(b"waiting for calls", max(answers, key=lambda answer: answer.status).body)
+
+    def test_a_call_without_a_chain_gets_the_slot_that_is_kept_for_calls(self):
+        self.start("a", "--app-max-concurrency", "8", *PATIENT)
+        self.assertEqual(self.post(self.key(handler=self.calling(respond()))).status, 200)
+        self.export(20)
+        self.wait_begun(6)
+        self.assertEqual(self.post(self.key(handler=lambda _: self.post(self.key()).status)).status, 200)
+
     def test_cancelled_jobs_keep_their_slots_while_their_handlers_run(self):
         self.start("a", "--app-max-concurrency", "4", *PATIENT)
         jobs = {key: self.sent(send(self.a, key, path="/export")) for key in (self.key() for _ in range(3))}

@@ -1,6 +1,7 @@
 #include "daemon/forward/slot_policy.hpp"
 
 #include <catch2/catch.hpp>
+#include <deque>
 
 namespace ringside::slot_policy_test {
 namespace {
@@ -114,14 +115,47 @@ TEST_CASE("beside jobs, the requests to an app that makes calls leave a slot for
   CHECK(slots.try_acquire(call));
 }
 
-TEST_CASE("a call isn't told to wait for jobs if all of them may be waiting for calls") {
-  Slots slots(3);
-  slots.start(job, 2);
+TEST_CASE("an overdue request may take the slot that is kept for calls") {
+  Slots slots(8);
   slots.start(call, 1);
-  CHECK(slots.is_busy_with_other_work(nested_call));
-  slots.add(call, 1);
-  CHECK_FALSE(slots.is_busy_with_other_work(nested_call));
-  CHECK(slots.is_busy_with_other_work(request));
+  slots.release(call);
+  slots.start(job, 6);
+  slots.start(request, 1);
+  slots.add(request, 2);
+  REQUIRE_FALSE(slots.pop());
+  slots.admit_overdue_request();
+  CHECK(slots.pop() == request);
+  slots.release(request);
+  CHECK_FALSE(slots.pop());
+}
+
+TEST_CASE("requests win their share back from jobs and events although a slot is kept for calls") {
+  const auto [other, share] = GENERATE(std::pair{job, 6}, std::pair{event, 3});
+  Slots slots(8);
+  slots.start(call, 1);
+  slots.release(call);
+  slots.start(other, 6);
+  std::deque<forward::Workload> running(6, other);
+  for (const auto workload : {other, request}) slots.add(workload, 100);
+  for (int step = 0; step < 50; ++step) {
+    slots.release(running.front());
+    running.pop_front();
+    while (const auto next = slots.pop()) running.push_back(*next);
+  }
+  CHECK(std::ranges::count(running, request) >= share);
+  CHECK(running.size() == 7);
+}
+
+TEST_CASE("there may be a deadlock once there are as many callers as handlers") {
+  Slots slots(3);
+  slots.start(request, 3);
+  for (const char* caller : {"a", "a", "a", "a"}) (void)slots.push(call, call, caller);
+  const auto ticket = slots.push(call, call, "b");
+  CHECK_FALSE(slots.may_be_deadlocked());
+  slots.add_blocked_calls("c", 1);
+  CHECK(slots.may_be_deadlocked());
+  slots.remove(ticket);
+  CHECK_FALSE(slots.may_be_deadlocked());
 }
 
 }  // namespace ringside::slot_policy_test
