@@ -254,7 +254,9 @@ class Changes(Limited):
 
     def play(self, sig, rounds):
         """Returns the jobs of a queue with a concurrency of 3, and of one with a rate of 5 a second."""
-        hosts = {host.name: host for host in self.start_with("abcde", "[{match: few, concurrency: 3}, {match: slow, rate: 5/1s}]")}
+        limits = "[{match: few, concurrency: 3}, {match: slow, rate: 5/1s}]"
+        # Flap damping would keep an owner out of the ring for minutes after its first few kills.
+        hosts = {host.name: host for host in self.start_with("abcde", limits, "--gossip-damping-enabled=false")}
         few, slow, chance, total = Jobs(0.3), Jobs(), random.Random(1), 0
         for queue in itertools.islice(itertools.cycle(["few", "slow", None]), rounds):
             self.enqueue("few", few, 50)
