@@ -293,7 +293,8 @@ class Nemesis(FaultyCluster):
         wait_until(lambda: self.store.primary.sql("SELECT count(*) FROM ringside_state WHERE alarm > 0") == "0", WAIT_SECONDS,
                    "no alarm is left")
         wait_until(lambda: self.store.primary.sql("SELECT count(*) FROM ringside_messages") == "0", WAIT_SECONDS, "no message is left")
-        stored = {key: value for key, (_, value) in self.store.rows().items() if key not in self.set_back}
+        # A new owner fences off a write that was in flight, which leaves a row without a value if the key was new.
+        stored = {key: value for key, (_, value) in self.store.rows().items() if value and key not in self.set_back}
         notes = {kind: [note for note in each if note["key"] not in self.set_back] for kind, each in self.notes.items()}
         for kind, name in ((Counter, "count"), (Repeater, "repeat")):
             result = counts.compare(notes[kind], {key: int(value) for key, value in stored.items() if key.startswith(name)})
@@ -321,7 +322,7 @@ class Nemesis(FaultyCluster):
         self.assertGreater(confirmed, 0)
 
     def check_transfers(self, notes, stored):
-        accounts = {key: json.loads(value) for key, value in stored.items() if key.startswith("account") and value}
+        accounts = {key: json.loads(value) for key, value in stored.items() if key.startswith("account")}
         pairs = collections.defaultdict(list)
         for note in notes:
             if note["to"] not in self.set_back:
