@@ -122,9 +122,9 @@ void Cluster::run_daemon(Member& member) {
   for (const Member& seed : members_)
     surroundings.arguments.insert(surroundings.arguments.end(), {"--join", peer_address(seed.index)});
   if (plan_.has(Work::backlog))  // no request is shed, so that each one's delay can be checked
-    surroundings.arguments.insert(
-        surroundings.arguments.end(),
-        {"--app-max-concurrency=" + std::to_string(Plan::app_slots), "--forward-queue-wait=30s"});
+    surroundings.arguments.insert(surroundings.arguments.end(),
+                                  {"--app-max-concurrency=" + std::to_string(Plan::app_slots),
+                                   "--forward-queue-wait=30s", "--app-queue=1000"});
   if (RINGSIDE_DAPR && plan_.has(Work::actors))
     surroundings.arguments.push_back("--listen-dapr=0.0.0.0:" + std::to_string(dapr_port));
   auto loaded = config::load(surroundings.arguments, {}, surroundings.read_file);

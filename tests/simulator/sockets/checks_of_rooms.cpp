@@ -576,13 +576,15 @@ class RoomJudge {
     return end;
   }
 
-  // A failure delays no close if it is the only one, and only takes members away.
+  // A failure delays no close if it is the only one, and only takes one member away. After the loss of several, the
+  // rest need longer to agree on it, and then retry all interrupted jobs in isolation, which holds back closes too.
   bool may_delay_close(Span span) {
     using enum Fault::Kind;
     int failures = 0;
     return history_.has_fault(span, [&](const Fault& fault) {
       if (fault.is_planned()) return false;
-      return ++failures > 1 || (fault.kind != kill && fault.kind != power_loss && fault.kind != pause);
+      return ++failures > 1 || fault.members.count() > 1 ||
+             (fault.kind != kill && fault.kind != power_loss && fault.kind != pause);
     });
   }
 
@@ -668,14 +670,25 @@ class RoomJudge {
     return std::max(longest, span.end - idle_since);
   }
 
+  // Whether the run had to wait because its app was full, apart from the slot that events leave for requests.
+  bool has_waited_for_slot(const Run& waiting, Span wait) {
+    const Time middle = wait.begin + (wait.end - wait.begin) / 2;
+    const auto running = std::ranges::count_if(history_.runs, [&](const Run& run) {
+      return run.host == waiting.host && run.span.overlaps({middle, middle});
+    });
+    return history_.flood && running + 1 >= static_cast<std::ptrdiff_t>(Plan::app_slots);
+  }
+
   // An open or a close waits only for turns, and so never for the retry of a close that has failed.
   void check_is_not_delayed(const Visit& visit) {
     const auto check_wait = [&](Time since, Id event, const std::string& name) {
       if (runs_[event].empty()) return;
       const Span wait{since, runs_[event].front()->span.begin};
-      // In a flood of requests an event also waits for a slot at the app, but only for the next one.
+      const Duration idle = longest_idle_time(wait);
+      if (idle <= idle_limit || !history_.is_calm(wait)) return;
+      // At a busy app an event also waits for a slot, but only for the next one.
       const bool meets_flood = history_.flood && wait.overlaps(*history_.flood);
-      if (longest_idle_time(wait) > idle_limit + (meets_flood ? 2s : 0s) && history_.is_calm(wait))
+      if (idle > idle_limit + 2s || !(meets_flood || has_waited_for_slot(*runs_[event].front(), wait)))
         report("needless_wait", visit, wait.end,
                "has waited for its " + name + " event since " + seconds(since) + ", while the key was idle");
     };
