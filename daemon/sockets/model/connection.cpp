@@ -166,7 +166,9 @@ std::optional<Connection::End> Connection::schedule_retry(Instant now, Attempt a
               : has_backpressure_;
   if (may_have_left && attempt != declined && now < retry.began + limits::socket_last_messages_time)
     retry.deadline = retry.due + message_timeout_;
-  if (retry.due < retry.deadline) return std::nullopt;
+  // An attempt that begins just before the deadline would time out before it reaches the app, and so extend the deadline.
+  const Duration needed = attempt == declined ? Duration(2 * limits::wait_margin) : Duration();
+  if (retry.due + needed < retry.deadline) return std::nullopt;
   return End{Cause::overloaded, websocket::try_again_later, "no app handled a message in time"};
 }
 

@@ -165,6 +165,17 @@ TEST_CASE("a flood is cut short after its client has vanished, but not after a C
   CHECK(socket.fail_all(Attempt::answered) == (cause == Cause::client ? 1000 : 100));
 }
 
+// Simulator seed 7101102: such an attempt looked like a wait for a busy key, so the app got the message for three minutes.
+TEST_CASE("a message that the app has declined gets no attempt in the last moment before its deadline") {
+  Held socket;
+  socket.add_message({"a"}, 30s);
+  REQUIRE(socket.next() == send_message);
+  socket.now += 29'850ms;
+  socket.attempt_ended(socket.now, Attempt::declined, socket.rng);
+  CHECK(socket.next() != send_message);
+  CHECK(socket.ending().code == 1013);
+}
+
 TEST_CASE("a retry waits as long as the app has asked") {
   Held socket;
   socket.add_message({"a"}, 30s);
