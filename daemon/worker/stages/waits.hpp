@@ -81,8 +81,8 @@ class WaitsStage final : public Stage {
   void check_for_deadlock() {
     keys::KeyService& service = *context_.key_service;
     const bool waits = forwarding_.is<forward::AwaitingKey>();
-    set_blocked(waits);
     const auto paths = waits ? awaited_turns() : service.waits_of(deadlock_check_->transaction_id);
+    set_blocked(waits && !paths.empty());  // not if it only waits for its key's row
     if (waits && refuse_if_deadlocked(paths) == Next::stop) return;
     report_waits(write_waits(paths));
     // report_waits() stops after limits::deadlock_changes updates, so checks slow down once half of those are
