@@ -576,15 +576,13 @@ class RoomJudge {
     return end;
   }
 
-  // A failure delays no close if it is the only one, and only takes one member away. After the loss of several, the
-  // rest need longer to agree on it, and then retry all interrupted jobs in isolation, which holds back closes too.
+  // A failure delays no close if it is the only one, and only takes members away.
   bool may_delay_close(Span span) {
     using enum Fault::Kind;
     int failures = 0;
     return history_.has_fault(span, [&](const Fault& fault) {
       if (fault.is_planned()) return false;
-      return ++failures > 1 || fault.members.count() > 1 ||
-             (fault.kind != kill && fault.kind != power_loss && fault.kind != pause);
+      return ++failures > 1 || (fault.kind != kill && fault.kind != power_loss && fault.kind != pause);
     });
   }
 

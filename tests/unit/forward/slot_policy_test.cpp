@@ -20,6 +20,11 @@ struct Slots : forward::SlotPolicy<forward::Workload> {
     while (const auto next = pop()) ++started.at(static_cast<std::size_t>(*next));
     return started;
   }
+  // The policy only keeps a slot for calls once it has seen one.
+  void complete_a_call() {
+    start(forward::Workload::call, 1);
+    release(forward::Workload::call);
+  }
   void start(forward::Workload workload, int count) {
     for (int i = 0; i < count; ++i) REQUIRE(try_acquire(workload));
   }
@@ -107,8 +112,7 @@ TEST_CASE("no job starts while calls need the slots") {
 
 TEST_CASE("beside jobs, the requests to an app that makes calls leave a slot for those") {
   Slots slots(8);
-  slots.start(call, 1);
-  slots.release(call);
+  slots.complete_a_call();
   slots.start(job, 6);
   slots.start(request, 1);
   CHECK_FALSE(slots.try_acquire(request));
@@ -117,8 +121,7 @@ TEST_CASE("beside jobs, the requests to an app that makes calls leave a slot for
 
 TEST_CASE("an overdue request may take the slot that is kept for calls") {
   Slots slots(8);
-  slots.start(call, 1);
-  slots.release(call);
+  slots.complete_a_call();
   slots.start(job, 6);
   slots.start(request, 1);
   slots.add(request, 2);
@@ -132,8 +135,7 @@ TEST_CASE("an overdue request may take the slot that is kept for calls") {
 TEST_CASE("requests win their share back from jobs and events although a slot is kept for calls") {
   const auto [other, share] = GENERATE(std::pair{job, 6}, std::pair{event, 3});
   Slots slots(8);
-  slots.start(call, 1);
-  slots.release(call);
+  slots.complete_a_call();
   slots.start(other, 6);
   std::deque<forward::Workload> running(6, other);
   for (const auto workload : {other, request}) slots.add(workload, 100);
