@@ -5,14 +5,19 @@
 // fairness (Demers, Keshav and Shenker, "Analysis and Simulation of a Fair Queueing Algorithm", 1989), applied to slots
 // instead of bytes, so we don't need to know how long a piece of work will take. Within a flow, entries are FIFO.
 //
+// If release() is told how long a slot was used, the flow goes behind its equals until they have had as much time. So if a
+// queue of short jobs shares a single slot with a queue of long ones, it gets many turns for each of theirs.
+//
 // Running work can't be preempted, so a flow with long-running work could still keep everybody waiting. The reserve
 // prevents that: its slots only go to flows that hold none.
 //
 // Flows can form groups. A group competes like a single flow, and its flows share its slots by the same rules. That way a
-// thousand flows of one group don't get a thousand times as much as a flow outside it. A group of more than two flows
-// can't go beyond the first half of the reserve, unless it holds no slot.
+// thousand flows of one group don't get a thousand times as much as a flow outside it. A flow's group either follows
+// from its name, or is given with its first entry. A group of the first kind that has more than two flows can't go beyond
+// the first half of the reserve, unless it holds no slot.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <limits>
 #include <list>
@@ -22,6 +27,7 @@
 #include <utility>
 
 #include "daemon/base/assert.hpp"
+#include "daemon/base/time.hpp"
 
 namespace ringside {
 
@@ -54,17 +60,18 @@ class FairQueue {
   FairQueue& operator=(const FairQueue&) = delete;
 
   // Adds a flow that exists even while it is idle. Each of its slots counts `cost` times when flows are compared, so a
-  // flow with a cost of 8 gets an eighth of what a competing flow gets, but never nothing.
+  // flow with a cost of 8 gets an eighth of what a competing flow gets, but never nothing. Call it again to change the cost.
   void declare(const auto& name, std::size_t cost) {
-    Flow& flow = find_or_add(name)->second;
-    flow.cost = cost;
-    flow.is_declared = true;
+    const auto flow = find_or_add(name);
+    flow->second.is_declared = true;
+    if (std::exchange(flow->second.cost, cost) != cost) reschedule(flow);
   }
 
-  // Takes a slot for the flow, unless none is free or a waiting entry could have it.
-  [[nodiscard]] bool try_acquire(const auto& name) {
+  // Takes a slot for the flow, unless none is free or a waiting entry could have it. If the flow doesn't exist yet, it
+  // joins `group`, unless that is empty.
+  [[nodiscard]] bool try_acquire(const auto& name, std::string_view group = {}) {
     if (!has_free_slot(limits_.reserve) || can_pop()) return false;
-    const auto flow = find_or_add(name);
+    const auto flow = find_or_add(name, group);
     Flow& found = flow->second;
     if (!found.waiting.empty() || found.running >= found.limit || !has_free_slot(reserve_for(found))) {
       if (found.waiting.empty() && found.running == 0) reschedule(flow);
@@ -80,8 +87,8 @@ class FairQueue {
   }
 
   // Queues an entry. It may be able to start at once, so call pop() afterwards unless try_acquire() has just failed.
-  Ticket push(const auto& name, Entry entry) {
-    const auto flow = find_or_add(name);
+  Ticket push(const auto& name, Entry entry, std::string_view group = {}) {
+    const auto flow = find_or_add(name, group);
     auto& waiting = flow->second.waiting;
     waiting.push_back(std::move(entry));
     ++waiting_;
@@ -100,6 +107,9 @@ class FairQueue {
     return !ready_.empty() && has_free_slot(reserve_for(ready_.begin()->second->second));
   }
 
+  // Whether an entry is waiting whose flow holds no slot, and neither does its group.
+  [[nodiscard]] bool has_unserved() const { return !ready_.empty() && ready_.begin()->first.first == 0; }
+
   // Gives a slot to the entry whose turn it is, and returns it. nullopt: no entry can start now.
   [[nodiscard]] std::optional<Entry> pop() {
     if (!can_pop()) return std::nullopt;
@@ -109,25 +119,26 @@ class FairQueue {
     --waiting_;
     ++flow->second.running;
     ++running_;
-    flow->second.turn = ++last_turn_;
+    move_back(flow->second.turn);
     if (const auto group = flow->second.group) {
       ++(*group)->second.running;
-      (*group)->second.turn = last_turn_;
+      move_back((*group)->second.turn);
     }
     reschedule(flow);
     return entry;
   }
 
-  // Returns one of the flow's slots. Call pop() afterwards.
-  void release(const auto& name) {
+  // Returns one of the flow's slots, which it has held for the time `used`. Call pop() afterwards.
+  void release(const auto& name, Duration used = {}) {
     const auto flow = flows_.find(name);
     RINGSIDE_ASSERT(flow != flows_.end() && flow->second.running > 0);
     --flow->second.running;
     --running_;
-    flow->second.turn = ++last_turn_;
+    time_used_ += std::chrono::duration_cast<Millis>(used);
+    move_back(flow->second.turn, used);
     if (const auto group = flow->second.group) {
       --(*group)->second.running;
-      (*group)->second.turn = last_turn_;
+      move_back((*group)->second.turn, used);
     }
     reschedule(flow);
   }
@@ -156,14 +167,15 @@ class FairQueue {
   [[nodiscard]] bool empty() const { return running_ == 0 && waiting_ == 0; }
 
  private:
-  using Rank =
-      std::pair<std::size_t, std::uint64_t>;  // the cost of the slots that a flow holds, and its turn
+  // Orders the flows that hold equally much. It has the value of time_used_ at which a flow is due, and a unique number.
+  using Turn = std::pair<Millis, std::uint64_t>;
+  using Rank = std::pair<std::size_t, Turn>;  // the cost of the slots that a flow holds, and its turn
 
   using Ready =
       std::map<Rank, typename Flows::iterator>;  // flows that have waiting entries and are below their limit
 
   struct Group {
-    std::uint64_t turn;
+    Turn turn;
     std::size_t running = 0, flows = 0;
     Ready ready{};
     std::optional<Rank> rank{};  // set while the first of `ready` stands for the group in ready_
@@ -172,8 +184,7 @@ class FairQueue {
 
   struct Flow {
     std::size_t limit;
-    std::uint64_t
-        turn;  // increases whenever the flow gets or returns a slot, which moves it behind its equals
+    Turn turn;  // increases whenever the flow gets or returns a slot, which moves it behind its equals
     std::size_t running = 0, cost = 1;
     bool is_declared = false;
     std::list<Entry> waiting{};
@@ -188,23 +199,31 @@ class FairQueue {
   // How far into the reserve the flow may reach.
   [[nodiscard]] std::size_t reserve_for(const Flow& flow) const {
     if (flow.running > 0) return 0;
-    const Group* const group = flow.group ? &(*flow.group)->second : nullptr;
+    const Group* const group = flow.group && limits_.group_separator != 0 ? &(*flow.group)->second : nullptr;
     return group != nullptr && group->flows > 2 && group->running > 0 ? limits_.reserve / 2 : limits_.reserve;
   }
 
-  typename Flows::iterator find_or_add(const auto& name) {
+  [[nodiscard]] Turn next_turn() { return {time_used_, ++last_turn_}; }
+  void move_back(Turn& turn, Duration used = {}) {
+    turn = {std::max(turn.first, time_used_ + std::chrono::duration_cast<Millis>(used)), ++last_turn_};
+  }
+
+  typename Flows::iterator find_or_add(const auto& name, std::string_view group = {}) {
     const auto at = flows_.lower_bound(name);
     if (at != flows_.end() && at->first == name) return at;
-    const auto added = flows_.emplace_hint(at, name, Flow{limits_.per_flow, ++last_turn_});
-    if constexpr (std::is_same_v<Name, std::string>)
-      if (limits_.group_separator != 0) join_group(added->first, added->second);
+    const auto added = flows_.emplace_hint(at, name, Flow{limits_.per_flow, next_turn()});
+    if (!group.empty()) join_group(group, added->second);
+    if constexpr (std::is_same_v<Name, std::string>) {
+      RINGSIDE_ASSERT(group.empty() || limits_.group_separator == 0);
+      const std::string_view text = added->first;
+      const std::size_t end = limits_.group_separator == 0 ? text.npos : text.find(limits_.group_separator);
+      if (end != text.npos) join_group(text.substr(0, end), added->second);
+    }
     return added;
   }
 
-  void join_group(const std::string& name, Flow& flow) {
-    const std::size_t end = name.find(limits_.group_separator);
-    if (end == std::string::npos) return;
-    flow.group = groups_.try_emplace(name.substr(0, end), Group{last_turn_}).first;
+  void join_group(std::string_view name, Flow& flow) {
+    flow.group = groups_.try_emplace(std::string(name), Group{next_turn()}).first;
     ++(*flow.group)->second.flows;
   }
 
@@ -237,6 +256,7 @@ class FairQueue {
   Ready ready_;
   std::size_t running_ = 0, waiting_ = 0;
   std::uint64_t last_turn_ = 0;
+  Millis time_used_{};  // by all flows together
 };
 
 }  // namespace ringside

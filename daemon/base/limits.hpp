@@ -93,7 +93,9 @@ inline constexpr std::size_t stream_window_bytes = 256 * 1024;  // buffer of one
 inline constexpr std::size_t stream_window_most_bytes = 1024 * 1024;
 inline constexpr std::uint64_t stream_window_grows_after = 16 * 1024 * 1024;  // more than socket buffers hold
 inline constexpr std::size_t replay_bytes = 64 * 1024;  // most bytes of a request body kept for a retry
-inline constexpr auto stream_grace = 1s;                // a response still open after this counts as a stream
+// After a slow page has been asked for an event stream, such requests keep their slots for this long.
+inline constexpr auto false_stream_memory = 10min;
+inline constexpr auto stream_grace = 1s;  // a response still open after this counts as a stream
 // A request whose Via header names this node this often is looping.
 inline constexpr std::size_t via_same = 8;
 inline constexpr std::size_t api_body_bytes = 1024 * 1024;  // largest API body; it is buffered whole

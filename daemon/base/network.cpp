@@ -55,6 +55,11 @@ bool Network::contains(const std::string& address) const noexcept {
   return base_.size != 0 && bits_of(address).first(prefix_) == base_;
 }
 
+std::string Network::client_prefix(const std::string& address) {
+  const Bits bits = bits_of(address);
+  return {bits.bytes.begin(), bits.bytes.begin() + std::min(bits.size, 64) / 8};
+}
+
 bool is_plain_unicast(const std::string& address) noexcept {
   std::array<std::uint8_t, 16> bytes{};
   std::array<char, INET6_ADDRSTRLEN> text{};

@@ -18,6 +18,10 @@ class Network {
   // invalid. No IPv6 range contains an IPv4 address. ::ffff:10.0.0.1 counts as an IPv4 address.
   [[nodiscard]] bool contains(const std::string& address) const noexcept;
 
+  // Returns the part of a numeric address that identifies a client, as raw bytes. That is all of an IPv4 address, but only
+  // the first 64 bits of an IPv6 address, because a host can choose the rest (RFC 8981). Empty if it is invalid.
+  [[nodiscard]] static std::string client_prefix(const std::string& address);
+
  private:
   struct Bits {
     std::array<std::uint8_t, 16> bytes{};

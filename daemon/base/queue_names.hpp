@@ -16,6 +16,10 @@ inline constexpr std::string_view own_queue_prefix = "ringside:";
 // Queues whose names are equal up to this character, such as export:acme and export:globex, take turns as one group.
 inline constexpr char queue_group_separator = ':';
 
+// The events in one of ringside's own queues take turns by the client that has caused them. For that, this character and a
+// name for the client are appended to the queue's name while they wait.
+inline constexpr char event_flow_separator = '/';
+
 [[nodiscard]] inline bool is_queue_name(std::string_view text) {
   return !text.empty() && text.size() <= limits::queue_name_bytes &&
          std::ranges::all_of(text, [](char c) { return c > ' ' && c < 0x7f && c != '*'; });

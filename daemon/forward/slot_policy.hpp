@@ -2,7 +2,7 @@
 // (decisions/0126). Pure: no clock, I/O or threads.
 //
 // Somebody is waiting for requests and for events on connections, so those two share the slots equally. Jobs get whatever
-// is left, and about a ninth of the slots when nothing is. Jobs and events also leave one slot free, because a handler
+// is left, and about a ninth of the slots when nothing is, plus one for a second queue. Jobs and events also leave one slot free, because a handler
 // can't be interrupted when a request arrives. A call from a handler goes first, because its caller is holding a slot.
 //
 // Within each kind of work, flows such as the queues of jobs take turns. The flow of a call must identify its caller.
@@ -44,7 +44,6 @@ class SlotPolicy {
   explicit SlotPolicy(std::size_t slots) : slots_(slots), queue_({.slots = slots}) {
     queue_.declare(request, 1);
     queue_.declare(event, 1);
-    queue_.declare(job, 8);
     queue_.declare(call, 0);  // without a cost, calls go before any kind that already holds a slot
     queue_.declare(nested_call, 0);
     for (Kind& each : kinds_) each.flows.declare("", 1);
@@ -80,9 +79,9 @@ class SlotPolicy {
     update_place(*workload);
     return entry;
   }
-  void release(Workload workload, std::string_view flow = {}) {
+  void release(Workload workload, std::string_view flow = {}, Duration used = {}) {
     queue_.release(workload);
-    kind(workload).flows.release(flow);
+    kind(workload).flows.release(flow, used);
     if (is_call(workload)) count_calls_of(flow, -1);
     update_limits_after(workload);
   }
@@ -166,9 +165,13 @@ class SlotPolicy {
       return at_least_one(left_by(running() - running(each)));
     };
 
+    // If jobs had only one slot at a busy app, a sign-in code would wait for the long export that holds it.
+    const bool needs_second_job = slots_ > 4 && running(job) == 1 && kind(job).flows.has_unserved();
+    queue_.declare(job, needs_second_job ? 0 : 8);
+
     // Events can always have one slot, or long jobs could silence every connection. They also leave one for jobs, unless
     // the app has too few for that.
-    const std::size_t for_jobs = std::max<std::size_t>(slots_ > 4 ? 1 : 0, running(job));
+    const std::size_t for_jobs = std::max<std::size_t>(slots_ > 4 ? 1 : 0, running(job) + needs_second_job);
     std::size_t events = at_least_one(left_by(for_jobs)), jobs = left_by(running(event));
     std::size_t requests = slots_, first_calls = slots_;
 

@@ -38,6 +38,12 @@ void DeliveryCall::start(const worker::IncomingRequest& call, bool) {
         },
         [this](bool) { reply_text(204); });
   if (target == replan_path) return replan(call.key);
+  if (target == turn_path)
+    return row_edit_.start(
+        call.key, worker::RowEdit::Kind::read,
+        [](const keys::StateSnapshot&) { return std::optional<keys::Change>(); },
+        [this](const worker::RowEdit::End& end) { end ? reply_text(204) : refuse(end.error()); },
+        {.awaits_store = false, .takes_turn = true});
 
   const auto query = worker::query_of(target);
   const auto id = query ? keys::parse_repeat_id(query->get("id").value_or("")) : std::nullopt;

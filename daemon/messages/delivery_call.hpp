@@ -18,6 +18,8 @@ namespace ringside::messages {
 inline constexpr std::string_view isolated_retry_path = "/v1/deliveries/trial";
 // POST to a member, to abort a cancelled message. ?id= and ?callers= are the fields of Cancelled.
 inline constexpr std::string_view abort_path = "/v1/deliveries/abort";
+// POST, routed by a key. Responds as soon as it has the key's turn.
+inline constexpr std::string_view turn_path = "/v1/deliveries/turn";
 // GET from a member. Returns the ids of the messages that its app is handling, one per line.
 inline constexpr std::string_view running_path = "/v1/deliveries/running";
 // GET from a member. Returns its QueueActivities.
@@ -33,6 +35,8 @@ inline constexpr std::string_view attempt_field = "Ringside-Attempt", isolated_r
 inline constexpr std::string_view queue_field = "Ringside-Job-Queue";
 // The deadline of a message that has one, in milliseconds since 1970.
 inline constexpr std::string_view start_by_field = "Ringside-Start-By";
+// How many milliseconds a delivery may wait for its key before it is refused with key_queue_full. Absent: no limit.
+inline constexpr std::string_view key_wait_field = "Ringside-Key-Wait";
 
 // The header Ringside-Trial marks a delivery as an isolated retry. Its value is one of these words, which
 // says which of the message's isolated retries this is, followed by the encoded key of the outbox. "lost"

@@ -70,11 +70,12 @@ void DeliveryGuard::begin(keys::RepeatId message) {
   worker_.guards_.push_back(*this);
 }
 
-Instant DeliveryGuard::enter(DeliveryLimiter::Kind kind, Duration max_wait, Instant now) {
+Instant DeliveryGuard::enter(DeliveryLimiter::Kind kind, Duration max_wait, bool is_urgent, Instant now) {
   if (state_ == State::admitted) return now;
   const std::lock_guard lock(shared_.mutex_);
   entry_.kind = kind;
   entry_.max_wait = max_wait;
+  entry_.is_urgent = is_urgent;
   const Instant admitted_at = shared_.limiter_.enter(entry_, now);
   state_ = admitted_at == now ? State::admitted : State::waiting;
   if (state_ == State::admitted) shared_.wake_workers();

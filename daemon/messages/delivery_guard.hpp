@@ -58,7 +58,7 @@ class DeliveryGuard
 
   void begin(keys::RepeatId message);
   // Asks the limiter for admission. See DeliveryLimiter::enter() for the result.
-  [[nodiscard]] Instant enter(DeliveryLimiter::Kind, Duration max_wait, Instant now);
+  [[nodiscard]] Instant enter(DeliveryLimiter::Kind, Duration max_wait, bool is_urgent, Instant now);
   void mark_sent_to_app() { entry_.is_at_app = true; }
   void record_app_crash();  // the app has died during this delivery
   void leave();             // leaves the limiter, but can still be cancelled

@@ -35,6 +35,7 @@ worker::Next JobSlotStage::on_app() {
   using enum JobSlots::State;
   if (entered == outside) return answer({api::Code::overloaded, "too many jobs are waiting for the app"});
   slots_ = &slots;
+  limit_key_wait();
   if (entered != queued) exchange_.downstream().admitted();
   if (entered == running) {
     slow_timer_.at(now + limits::job_slow_time);
@@ -48,13 +49,15 @@ worker::Next JobSlotStage::on_app() {
 
 void JobSlotStage::on_wake() {
   stop_waiting();
+  limit_key_wait();
   exchange_.downstream().admitted();
   slow_timer_.after(limits::job_slow_time);
   act(forwarding_.key_free(exchange_.facts()));
 }
 
 void JobSlotStage::on_forward(worker::UpstreamHead& head) {
-  head.add(queue_field, request_.feature_field(queue_field));
+  for (const std::string_view name : {queue_field, key_wait_field})
+    if (const std::string_view value = request_.feature_field(name); !value.empty()) head.add(name, value);
   exchange_.downstream().admitted();
 }
 
@@ -76,6 +79,7 @@ void JobSlotStage::release() {
   if (slots_ == nullptr) return;
   was_sent_ = false;
   slow_timer_.cancel();
+  key_wait_timer_.cancel();
   {
     const Instant now = Clock::now();
     const std::lock_guard lock(worker_.shared_.mutex);
@@ -95,6 +99,22 @@ void JobSlotStage::stop_waiting() {
 void JobSlotStage::start_others(Instant now) {
   while (auto* const next = static_cast<JobSlotStage*>(slots_->start_next(now)))
     next->worker_.wakeups_.wake(*next);
+}
+
+void JobSlotStage::limit_key_wait() {
+  const std::string_view time = request_.feature_field(key_wait_field);
+  if (!time.empty() && !forwarding_.routing().executed_maybe())
+    key_wait_timer_.after(Millis(integer_or(time, 0)));
+}
+
+// A delivery that is only waiting for the app stays, because it would lose its place among the other queues.
+void JobSlotStage::end_key_wait() {
+  std::unique_lock lock(worker_.shared_.mutex);
+  const bool is_behind_key = state() == JobSlots::State::behind_key;
+  lock.unlock();
+  if (is_behind_key || turn_.is(keys::Turn::State::waiting))
+    answer(
+        {api::Code::key_queue_full, "the key is busy, so the job returns its queue's permit while it waits"});
 }
 
 // An app with app.max_concurrency has said how much it can take, so there a slot is only reclaimed from a delivery that

@@ -52,7 +52,10 @@ class JobSlotStage final : public worker::Stage, JobSlots::Entry, worker::Wakeup
   void release_key();  // keeps the slot, but lets the key's next delivery have one too
 
   worker::Next on_app() override;
-  void on_send(worker::UpstreamHead&) override { was_sent_ = true; }
+  void on_send(worker::UpstreamHead&) override {
+    was_sent_ = true;
+    key_wait_timer_.cancel();
+  }
   void on_forward(worker::UpstreamHead&) override;
   worker::Next on_action(const forward::Action&) override;
   void on_end() override { release(); }
@@ -63,6 +66,8 @@ class JobSlotStage final : public worker::Stage, JobSlots::Entry, worker::Wakeup
   void on_wake() override;  // the waiting delivery has got its slot
   void stop_waiting();
   void reclaim_slot_if_slow();
+  void limit_key_wait();
+  void end_key_wait();
   void start_others(Instant now);  // requires the mutex
 
   const keys::Turn& turn_;
@@ -72,6 +77,7 @@ class JobSlotStage final : public worker::Stage, JobSlots::Entry, worker::Wakeup
   bool was_sent_ = false;      // to this member's app, since the delivery got its slot
   std::optional<std::list<JobSlotStage*>::iterator> waits_at_;  // its place in WorkerJobSlots::waiting_
   net::Timer slow_timer_{context_.timers, [this] { reclaim_slot_if_slow(); }};
+  net::Timer key_wait_timer_{context_.timers, [this] { end_key_wait(); }};
 };
 
 }  // namespace ringside::messages

@@ -25,6 +25,9 @@ class QueuePermits {
   [[nodiscard]] bool is_limited(std::string_view queue) const {
     return limits_ && config::find_queue_limit(limits_.get(), queue) != nullptr;
   }
+  [[nodiscard]] bool limits_concurrency(std::string_view queue) const {
+    return limit_of(queue).concurrency > 0;
+  }
   // Whether the Due has a permit that it must return, because a 429 has paused its queue or the limits have changed.
   [[nodiscard]] bool is_revoked(const Due&) const;
   // Whether the queues' owners have been told about all released permits, or have failed to respond.

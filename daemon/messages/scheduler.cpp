@@ -24,10 +24,10 @@ using keys::Lane;
 constexpr int timers_per_run = 256;
 
 // Enough deliveries are prepared to refill all of the app's slots for jobs.
-FairLimits backlog_limits(const config::Config& config) {
+FairLimits backlog_limits(const config::Config& config, char group_separator) {
   return {.slots = job_limits(config.app.max_concurrency).slots,
           .reserve = limits::queue_reserve,
-          .group_separator = queue_group_separator};
+          .group_separator = group_separator};
 }
 
 // Whether the app is handling only the requests that let moved keys be released. Otherwise some slots must
@@ -112,6 +112,11 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
                                : due.message && due.message->options().deadline
                                    ? std::to_string(due.message->deadline().time_since_epoch().count())
                                    : std::string();
+  // Giving up would cost a message with an attempt marker a write.
+  const std::string key_wait =
+      due.has_permit && !has_attempt_marker_ && scheduler_.permits_.limits_concurrency(due.queue)
+          ? std::to_string(scheduler_.key_waits_.limit_for(due.message->receiver).count())
+          : std::string();
   if (due.message) {
     request.delivery = id;
     request.feature_fields = {
@@ -119,6 +124,7 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
          {isolated_retry_field, isolated_retry},
          {queue_field, due.queue},
          {start_by_field, start_by},
+         {key_wait_field, key_wait},
          {scheduler_.node_.outboxes.event_producer().field, due.message->options().event}}};
     request.receiver = due.message->receiver;
     request.link = due.message->trace;
@@ -143,7 +149,7 @@ void Delivery::admitted() {
 
 void Delivery::count_as_started() {
   if (std::exchange(due.has_started, true)) return;
-  if (!due.message->is_alarm()) scheduler_.node_.meter_start(due.queue, Clock::now());
+  if (!due.message->is_alarm()) scheduler_.node_.meter_start(due.message->queue, Clock::now());
   if (due.has_permit) scheduler_.permits_.started(due.queue);
 }
 
@@ -201,8 +207,8 @@ Scheduler::Scheduler(worker::Context& context, Node& node, WorkerDeliveries& rec
       service_(*context.key_service),
       node_(node),
       incoming_deliveries_(received),
-      app_queues_(backlog_limits(context.config)),
-      own_queues_(backlog_limits(context.config)),
+      app_queues_(backlog_limits(context.config, queue_group_separator)),
+      own_queues_(backlog_limits(context.config, event_flow_separator)),
       unknown_queues_({.slots = limits::jobs_at_once}),
       permits_(context, node,
                [this](Due due) {
@@ -239,7 +245,8 @@ void Scheduler::drain(std::function<void()> on_idle) {
   permits_.drain([this] { start_due_deliveries_soon(); });
   if (waiting() > 0) start_due_deliveries_soon();
   for (Delivery& delivery : deliveries_)
-    if (delivery.retry_timer_.pending()) delivery.retry_timer_.after({});
+    if (std::exchange(delivery.turn_call_, nullptr) || delivery.retry_timer_.pending())
+      delivery.retry_timer_.after({});
 }
 
 void Scheduler::cut(worker::Cut what) {
@@ -512,6 +519,20 @@ void Scheduler::retry_later(Delivery& delivery) {
   delivery.retry_timer_.after(on_idle_ ? Millis::zero() : with_jitter(backoff_after(1), context_.rng));
 }
 
+// Other jobs can use the permit until the receiver is free. Then the message rejoins its queue.
+void Scheduler::wait_for_receiver(Delivery& delivery) {
+  delivery.release_permit();
+  const std::string& receiver = delivery.due.message->receiver;
+  delivery.turn_call_ = std::make_unique<worker::OwnCall>(context_);
+  delivery.turn_call_->send({.key = receiver, .method = "POST", .target = turn_path},
+                            [this, &delivery, &receiver](const worker::OwnCall::Answer& answer) {
+                              delivery.turn_call_.reset();
+                              if (answer.status != 204) return retry_later(delivery);
+                              key_waits_.extend(receiver);
+                              delivery.finish(DueEnd::postponed);
+                            });
+}
+
 // Whether the message was already due before its key moved to this member. If so, it may have crashed the
 // former owner.
 bool Scheduler::is_inherited(const Due& due) const {
@@ -583,7 +604,11 @@ void Scheduler::send_message(Delivery& delivery) {
 void Scheduler::record_attempt_result(Delivery& delivery, const OwnResult& result) {
   Due& due = delivery.due;
   const Message& message = *due.message;
-  if (result.is_busy() && !delivery.has_attempt_marker_) return retry_later(delivery);
+  if (result.is_busy() && !delivery.has_attempt_marker_) {
+    const bool is_key_busy = result.cause == api::row(api::Code::key_queue_full).name;
+    return is_key_busy && due.has_permit && !on_idle_ ? wait_for_receiver(delivery) : retry_later(delivery);
+  }
+  if (due.has_permit) key_waits_.reset(message.receiver);
   if (result.is_rate_limited) delivery.queue_pause_ = result.retry_after;
   switch (end_of_delivery(due.key, message, result, delivery.has_attempt_marker_,
                           [&] { return serves_key(due.key); })) {

@@ -25,6 +25,7 @@
 #include "daemon/messages/model/alarm_polls.hpp"
 #include "daemon/messages/model/backlog.hpp"
 #include "daemon/messages/model/destinations.hpp"
+#include "daemon/messages/model/key_waits.hpp"
 #include "daemon/messages/node.hpp"
 #include "daemon/messages/queue_permits.hpp"
 #include "daemon/worker/exchange/exchange_handle.hpp"
@@ -79,7 +80,8 @@ class Delivery final : worker::Downstream {
   OwnResult result_;
   bool awaits_grpc_status_ = false;  // the result is in the gRPC status, which is still to come
   worker::ExchangeHandle exchange_;
-  net::Timer retry_timer_;  // pending while the receiver is busy
+  net::Timer retry_timer_;                      // pending while the receiver is busy
+  std::unique_ptr<worker::OwnCall> turn_call_;  // set while it waits for its receiver without a permit
 };
 
 // An adapter (worker/state/adapter.hpp) sends the requests for its own keys.
@@ -132,6 +134,7 @@ class Scheduler {
   void read_row_and_send(Delivery&);
   void take_destination_slots(Delivery&);  // applies the limits per receiving key and member
   void retry_later(Delivery&);
+  void wait_for_receiver(Delivery&);
   void begin_attempt(Delivery&);
   [[nodiscard]] bool is_inherited(const Due&) const;  // was due before its key moved here
   void send_message(Delivery&);
@@ -155,6 +158,7 @@ class Scheduler {
   Backlog app_queues_, own_queues_, unknown_queues_;
   Destinations destinations_;
   QueuePermits permits_;
+  KeyWaits key_waits_;
   keys::PerLane<std::size_t> in_flight_{};
   std::deque<Delivery> deliveries_;          // grows to the peak number in flight
   std::vector<Delivery*> spare_deliveries_;  // the unused elements of deliveries_

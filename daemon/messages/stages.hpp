@@ -195,7 +195,8 @@ class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
     Duration max_wait = std::min(request_.response_time(context_), context_.config.forward.timeout) / 2;
     if (kind == first_isolated || was_cut_off)
       max_wait = std::min<Duration>(max_wait, limits::isolated_retry_time);
-    const Instant now = Clock::now(), admitted_at = guard_.enter(kind, max_wait, now);
+    const Instant now = Clock::now(),
+                  admitted_at = guard_.enter(kind, max_wait, request_.event.has_value(), now);
     if (admitted_at > now && admitted_at != never) timer_.at(admitted_at);
     return admitted_at == now;
   }

@@ -324,7 +324,7 @@ void HeldSocket::carry_out_step(Instant now, Connection::Step step) {
 void HeldSocket::acquire_slot(Instant now, RoomLimiter& limiter) {
   if (!has_slot_of(limiter)) {
     release();
-    if (!limiter.acquire(*this, owner(), room_id(handshake.key))) return;
+    if (!limiter.acquire(*this, owner(), room_id(handshake.key), handshake.flow)) return;
   }
   use_slot(now);
 }
@@ -332,7 +332,7 @@ void HeldSocket::acquire_slot(Instant now, RoomLimiter& limiter) {
 // If the client has just left, advance() is already scheduled, and will release the slot of its open.
 void HeldSocket::use_slot(Instant now) {
   if (!open_) return send_message(now);
-  if (core_.is_opening()) open_->forward(now, handshake.id);
+  if (core_.is_opening()) open_->forward(now, handshake.id, handshake.flow);
 }
 
 std::uint64_t HeldSocket::owner() {
@@ -370,7 +370,8 @@ void HeldSocket::send_message(Instant now) {
     text = to_string(SocketEvent{.kind = SocketEvent::Kind::message,
                                  .id = handshake.id,
                                  .number = core_.message_number(),
-                                 .has_backlog = core_.has_further_messages()});
+                                 .has_backlog = core_.has_further_messages(),
+                                 .flow = handshake.flow});
     request.feature_fields[0] = {event_field, text};
   }
   request_->send(request, [this] { schedule(); });

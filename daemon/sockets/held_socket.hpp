@@ -31,6 +31,7 @@ class HeldSocket : RoomLimiter::Claim {
     Millis timeout;  // for handling one message
     bool is_websocket;
     const routes::Heartbeat& heartbeat;  // survives a reload, as workers keep their old routes
+    std::string flow;                    // see flow_of_client()
   };
 
   HeldSocket(HeldSockets&, worker::Downstream& client, Handshake);

@@ -61,7 +61,7 @@ std::optional<api::Problem> HeldSockets::validation_error() const {
 }
 
 Result<HeldSocket*, api::Problem> HeldSockets::add(const http::RequestHead& head, const worker::Route& route,
-                                                   worker::Downstream& client) {
+                                                   worker::Downstream& client, std::string flow) {
   if (auto refusal = validation_error()) return std::move(*refusal);
   if (next_number_ == first_number_) {
     ++router_.workers_with_sockets;
@@ -73,7 +73,8 @@ Result<HeldSocket*, api::Problem> HeldSockets::add(const http::RequestHead& head
                                   route.target,
                                   timeout == Millis::zero() ? limits::timeout_max : timeout,
                                   worker::asks_for_websocket(head),
-                                  route.matched->rule.heartbeat};
+                                  route.matched->rule.heartbeat,
+                                  std::move(flow)};
   return &sockets_.try_emplace(next_number_++, *this, client, std::move(handshake)).first->second;
 }
 

@@ -23,7 +23,7 @@ class HeldSockets final : net::Flushable {
   // Adds a socket for a handshake. The pointer remains valid until the connection calls refused() or
   // client_left().
   [[nodiscard]] Result<HeldSocket*, api::Problem> add(const http::RequestHead&, const worker::Route&,
-                                                      worker::Downstream&);
+                                                      worker::Downstream&, std::string flow);
   // Call when the view (this member's picture of the cluster) has changed.
   void on_view(bool have_members_changed);
   void cut(worker::Cut);  // aborts the selected kind of requests in flight

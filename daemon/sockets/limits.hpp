@@ -24,6 +24,7 @@ inline constexpr std::size_t socket_backlog_max_bytes = 16 << 20;
 inline constexpr auto socket_backlog_max_time = 1s;
 inline constexpr std::size_t key_sockets = 20'000;  // most sockets plus waiting messages per key
 inline constexpr std::size_t worker_sockets = 50'000;
+inline constexpr std::uint32_t client_flows = 256;  // the addresses of clients are hashed to this many flows
 inline constexpr std::int64_t sockets_bytes = 256 << 20;   // input and output of one worker's sockets
 inline constexpr std::size_t turn_output_bytes = 8 << 20;  // most bytes that one turn sends to sockets
 // Most memory of a key's close events that wait for a retry. Further ones are dead-lettered.

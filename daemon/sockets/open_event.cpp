@@ -1,10 +1,13 @@
 #include "daemon/sockets/open_event.hpp"
 
+#include "daemon/base/network.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/messages/limits.hpp"
+#include "daemon/ring/hash.hpp"
 #include "daemon/routes/host_names.hpp"
 #include "daemon/security/secret.hpp"
 #include "daemon/sockets/limits.hpp"
+#include "daemon/sockets/model/registry.hpp"
 #include "daemon/worker/request/fields.hpp"
 #include "proto/http/origin.hpp"
 #include "proto/http/syntax.hpp"
@@ -166,8 +169,14 @@ http::RequestHead open_event_of(const http::RequestHead& handshake) {
   return open;
 }
 
-// The result has one line for Host, one for the origin, and one for each of client_fields.
-std::string describe_client(const http::RequestHead& for_app, std::string_view app_origin) {
+std::string flow_of_client(const std::string& address) {
+  return std::to_string(ring::fingerprint32(Network::client_prefix(address)) % limits::client_flows);
+}
+
+// The result has one line for Host, one for the origin, one for each of client_fields, and one for the flow.
+std::string describe_client(const http::RequestHead& for_app, std::string_view app_origin,
+                            std::string_view flow) {
+  static_assert(client_flow_line == 2 + client_fields.size());
   const auto empty_if_too_long = [](std::string_view value) {
     return value.size() <= limits::message_field_bytes ? value : "";
   };
@@ -180,7 +189,7 @@ std::string describe_client(const http::RequestHead& for_app, std::string_view a
         values.append(values.empty() ? "" : ", ").append(field.value);
     lines.append("\n").append(empty_if_too_long(values));
   }
-  return lines;
+  return lines.append("\n").append(flow);
 }
 
 void restore_client(http::RequestHead& for_app, std::string_view client) {

@@ -16,10 +16,14 @@ inline constexpr std::string_view ttl_field = "Ringside-Socket-TTL";
                                                              const worker::Client&, bool has_body);
 // Builds the request that delivers the socket's `open` event to the app. The result points into `handshake`.
 [[nodiscard]] http::RequestHead open_event_of(const http::RequestHead& handshake);
+// Returns the name under which a client's events take turns with those of other clients. Addresses are hashed to a fixed
+// number of names, so that many clients can't crowd out other work (McKenney, "Stochastic Fairness Queueing", 1990).
+[[nodiscard]] std::string flow_of_client(const std::string& address);
 // A socket's later events must pass the app's host and CSRF checks, so they get the handshake's Host and
-// forwarding headers, and that site's origin. describe_client() serialises these once into a string that is
+// forwarding headers, and that site's origin. describe_client() serialises these and the client's flow into a string that is
 // stored with the socket. restore_client() adds them to an event's head, which then points into `client`.
-[[nodiscard]] std::string describe_client(const http::RequestHead& for_app, std::string_view app_origin);
+[[nodiscard]] std::string describe_client(const http::RequestHead& for_app, std::string_view app_origin,
+                                          std::string_view flow);
 void restore_client(http::RequestHead& for_app, std::string_view client);
 
 }  // namespace ringside::sockets

@@ -57,7 +57,16 @@ class SocketStage final : public worker::Stage {
   SocketStage(worker::HttpExchange& exchange, worker::TurnStage& turn, Worker& feature)
       : worker::Stage(exchange), turn_(turn), sockets_worker_(feature) {}
 
-  void begin(const SocketEvent& event) { event_ = event; }  // call for each request, before on_source()
+  // Call for each request, before on_source(). At the app, the kinds of event take turns, and so do the clients within each
+  // kind. Rooms don't, because a client can open sockets in as many as it likes.
+  void begin(const SocketEvent& event) {
+    event_ = event;
+    if (context_.config.app.max_concurrency == 0) return;
+    flow_.assign(event.has_backlog ? "backlog" : event.word())
+        .append(1, queue_group_separator)
+        .append(event.flow);
+    request_.flow = flow_;
+  }
 
   // The first hook of each request. Makes an open wait for the close events of earlier sockets.
   void on_source(worker::RequestSource) override {
@@ -89,7 +98,7 @@ class SocketStage final : public worker::Stage {
   // Called just before the request is sent to the app. Adds the event's headers.
   void on_send(worker::UpstreamHead& head) override {
     if (event_.kind == Kind::open)
-      client_description_ = describe_client(head.get(), head.app_origin());
+      client_description_ = describe_client(head.get(), head.app_origin(), event_.flow);
     else
       restore_client(head.get(), socket_ ? socket_->client : event_.client);
     head.add("Ringside-Socket-Event", event_.word());
@@ -313,6 +322,7 @@ class SocketStage final : public worker::Stage {
   std::optional<worker::OwnedResponseHead> head_;  // the response headers, while the body is being buffered
   std::string body_;
   std::string client_description_;  // for an open: the value of Socket::client
+  std::string flow_;                // storage for IncomingRequest::flow
   bool was_forwarded_ = false;
   std::string id_, code_, ttl_;            // storage for the values of added headers
   worker::LinkStore stream_field_values_;  // storage for rewritten Ringside-Stream values

@@ -68,7 +68,10 @@ void Worker::begin_socket(worker::ClientRequest& request, const http::RequestHea
               {"remedy", validation_error->remedy}});
   if (!held_sockets_) validation_error = worker::no_store();  // a reload cannot add a store
   const auto added =
-      validation_error ? *validation_error : held_sockets_->add(head, route, request.connection());
+      validation_error
+          ? *validation_error
+          : held_sockets_->add(head, route, request.connection(),
+                               flow_of_client(worker::address_of_client(head, client, context_.config)));
   if (!added && !validation_error) return turn_away(context_, request, head, added.error().code);
   if (!added) {
     context_.metrics.sockets_refused.add();
@@ -87,8 +90,6 @@ void Worker::choose_stages(worker::FeatureStages& stages) {
   if (text.empty()) return;
   const SocketEvent event = parse_socket_event(text);
   request.event = connection_event_of(event, text);
-  // A client can open sockets in as many rooms as it likes, so fairness among rooms doesn't contain a flood.
-  request.flow = event.has_backlog ? "backlog" : event.word();
   if (!stages.has_turn()) return;
 
   using enum worker::FeatureStages::Position;

@@ -25,6 +25,7 @@ Instant DeliveryLimiter::earliest_start_after_other_kind(const Entry& entry) con
   Instant at = is_usual ? Instant() : next_isolated_retry_at_;
   for (const Entry& other : entries_) {
     if ((other.kind == Kind::usual) == is_usual || other.number == 0 || other.number > entry.number) continue;
+    if (is_usual && entry.is_urgent && other.kind != Kind::last_isolated) continue;
     if (other.began == never || other.kind == Kind::last_isolated) return never;
     at = std::max(at, other.began + (is_usual ? other : entry).max_wait);
   }

@@ -8,6 +8,8 @@
 //   first            for its `max_wait`            for its `max_wait`
 //   second           until it ends                 for its `max_wait`
 //   last             until it ends                 until it ends
+//
+// Clients are waiting for urgent deliveries, so those only wait for a last isolated retry, which decides a message's fate.
 #pragma once
 
 #include <boost/intrusive/list.hpp>
@@ -25,7 +27,8 @@ class DeliveryLimiter {
     // How long others wait for this isolated retry (see the table above). The retry in turn waits for each
     // running delivery until that delivery has run for this long.
     Duration max_wait{};
-    Instant began = never;  // never: still waiting
+    bool is_urgent = false;  // only matters for Kind::usual
+    Instant began = never;   // never: still waiting
     // Orders isolated retries relative to ordinary deliveries. An isolated retry gets no number (0) while it
     // waits for another one, so the two kinds take turns.
     std::uint64_t number = 0;

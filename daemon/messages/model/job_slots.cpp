@@ -20,6 +20,7 @@ FairLimits job_limits(int max_concurrency) {
 // forward::SlotPolicy keeps one of the slots that events could otherwise use for jobs.
 FairLimits event_limits(int max_concurrency) {
   FairLimits limits = job_limits(max_concurrency);
+  limits.group_separator = event_flow_separator;
   if (max_concurrency == 0 || limits.slots == 1) return limits;
   --limits.slots;
   limits.reserve = std::max<std::size_t>(1, limits.reserve);
@@ -55,7 +56,7 @@ void JobSlots::leave(Entry& entry, Instant now) {
       if (slow_ == 0 && &entry == &running_.front() && now - entry.began_ >= limits::job_queued_time)
         app_queue_moved_at_ = now;
       running_.erase(running_.iterator_to(entry));
-      slots_.release(entry.queue_);
+      slots_.release(entry.queue_, now - entry.began_);
   }
   release_key(entry);
 }
@@ -81,7 +82,7 @@ Instant JobSlots::reclaim(Entry& entry, Instant now) {
   entry.state_ = State::slow;
   ++slow_;
   running_.erase(running_.iterator_to(entry));
-  slots_.release(entry.queue_);
+  slots_.release(entry.queue_, now - entry.began_);
   return never;
 }
 

@@ -161,6 +161,9 @@ struct EventProducer {
   std::string_view field{};  // the header in which the receiving member gets MessageOptions::event
   // Whether clients are waiting for this event, so that it should go ahead of a backlog.
   bool (*is_urgent)(const Message&) = [](const Message&) { return false; };
+  // A short name for whoever has caused the event, so that a flood from one client doesn't delay the events of others. There
+  // must only be a few hundred of these names. Empty: the message is no such event.
+  std::string_view (*flow_of)(const Message&) = [](const Message&) { return std::string_view(); };
 };
 
 // The paths and the queues whose deliveries are paused across the cluster.

@@ -9,22 +9,34 @@
 #include "daemon/messages/model/retry_policy.hpp"
 
 namespace ringside::messages {
+namespace {
+
+// A key waits only once in a queue of events, although its events may be from several clients.
+bool is_same_queue(std::string_view a, std::string_view b) {
+  const auto without_flow = [](std::string_view name) {
+    return name.starts_with(own_queue_prefix) ? name.substr(0, name.find(event_flow_separator)) : name;
+  };
+  return without_flow(a) == without_flow(b);
+}
+
+}  // namespace
 
 // Sets the timer to fire no later than `latest`. If it is already set for another queue, only the row can tell which of
 // the two comes first.
 void OutboxTimer::set_no_later_than(Instant latest, std::string_view queue) {
   if (!backoff_.alarm) latest = std::max(latest, backoff_.until);
-  next_queue_ = queued() && next_queue_ != queue ? std::string_view() : queue;
+  next_queue_ = queued() && !is_same_queue(next_queue_, queue) ? std::string_view() : queue;
   if (!queued() || latest < at()) set(latest);
 }
 
 bool OutboxTimer::waits_in(std::string_view queue) const {
-  return std::ranges::find(waits_in_, queue) != waits_in_.end();
+  return std::ranges::any_of(waits_in_,
+                             [queue](const std::string& each) { return is_same_queue(each, queue); });
 }
 
 void OutboxTimer::stop_waiting_in(std::string_view queue) {
-  RINGSIDE_ASSERT(waits_in(queue));
-  waits_in_.erase(std::ranges::find(waits_in_, queue));
+  [[maybe_unused]] const std::size_t erased = std::erase(waits_in_, queue);
+  RINGSIDE_ASSERT(erased == 1);
 }
 
 // If the cached row doesn't have the due time that the store reports, the row is stale. The exception is a
@@ -78,7 +90,9 @@ OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now,
   const keys::Key& record = key();
   const OutboxPtr outbox = outbox_of(record.row.parts), stored_outbox = outbox_of(record.stored_parts());
   const PausedPathsPtr paused = context_.paused();
-  const auto is_wanted = [&](std::string_view name) { return queue ? name == *queue : !waits_in(name); };
+  const auto is_wanted = [&](std::string_view name) {
+    return queue ? is_same_queue(name, *queue) : !waits_in(name);
+  };
   const auto time_of = [now](WallTime due) {
     return now.steady + std::clamp<Millis>(due - now.wall, -limits::timeout_max, limits::timeout_max);
   };
@@ -112,6 +126,7 @@ OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now,
     first.has_other_queues = first.has_other_queues || is_of_other_queue;
     if (at < first.at) std::tie(first.at, first.message, first.queue) = std::tie(at, message, name);
   });
+  if (first.message) first.flow = context_.events.flow_of(*first.message);
   return first;
 }
 
@@ -122,11 +137,13 @@ void OutboxTimer::set_for_next_message(Now now) {
   if (backoff_.alarm && backoff_.alarm != alarm_id(key().row.alarm)) backoff_ = {};
   const NextMessage first = choose_next_message(now);
   const Instant due = std::max(first.at, now.steady);
-  if (queued() && (due > std::max(at(), now.steady) || next_queue_ != first.queue)) cancel();
+  if (queued() && (due > std::max(at(), now.steady) || !is_same_queue(next_queue_, first.queue))) cancel();
   has_other_queues_ = first.has_other_queues;
-  if (due != never &&
-      (due <= now.steady + limits::alarm_ahead || is_busy() || has_failed() || first.has_paused))
-    set_no_later_than(due, first.queue);
+  if (due == never ||
+      (due > now.steady + limits::alarm_ahead && !is_busy() && !has_failed() && !first.has_paused))
+    return;
+  set_no_later_than(due, first.queue);
+  if (!first.flow.empty()) (next_queue_ += event_flow_separator) += first.flow;
 }
 
 std::optional<keys::FiredTimer> OutboxTimer::fire(Now now) {

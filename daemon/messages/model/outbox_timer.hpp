@@ -20,6 +20,7 @@ namespace ringside::messages {
 struct Due {
   std::string key;
   // With Lane::stored: the queue in which the key has a due message. Empty: the row must be read to find out.
+  // The queue of an event may have a suffix (event_flow_separator).
   std::string queue{};
   MessagePtr message{};  // with Lane::stored: null until OutboxTimer::claim() has chosen one
   std::any what{};       // with other lanes: FiredTimer::what
@@ -95,6 +96,7 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
     Instant at = never;
     MessagePtr message{};  // null: the alarm
     std::string_view queue = alarm_queue;
+    std::string_view flow{};        // EventProducer::flow_of()
     bool has_paused = false;        // a message was skipped because its path or queue is paused
     bool has_other_queues = false;  // a message of another queue could also be sent, now or later
   };

@@ -67,7 +67,10 @@ class AfterEarlierCloses final : public keys::Condition {
 
 Registries::Registries(ProcessId self, messages::Outboxes& outboxes, Send send)
     : PartType(type_tag<SocketRegistry>), self_(self), outboxes_(outboxes), send_(std::move(send)) {
-  outboxes.set_event_producer({event_field, is_untried_event});
+  const auto flow_of = [](const messages::Message& message) {
+    return message.own_options ? parse_socket_event(message.options().event).flow : std::string_view();
+  };
+  outboxes.set_event_producer({event_field, is_untried_event, flow_of});
 }
 
 // A turn doesn't see its own changes to sockets, so there is nothing to preview. A change that only sends

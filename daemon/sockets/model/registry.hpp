@@ -29,7 +29,7 @@ struct Socket {
   std::string target{};  // path and query of the requests that deliver its events
   std::string state{};   // the socket state (Ringside-Socket-State); empty: none
   WallTime opened{};
-  std::string client{};            // the headers to send with its events, one per line
+  std::string client{};            // see describe_client()
   std::int64_t handled = 0;        // the number of the socket's last message that changed the row
   std::optional<Payload> close{};  // set while the close event is waiting in the registry
   WallTime expires{};              // when the entry member closes the socket; the epoch: never
@@ -82,9 +82,11 @@ struct SocketEvent {
   std::int64_t number = 0;
   std::string_view state{}, client{};  // as in Socket; only set for events in the outbox
   bool has_backlog = false;  // more messages of the socket are waiting; never set for events in the outbox
+  std::string_view flow{};   // see flow_of_client(). Events in the outbox have it in `client`
 
   [[nodiscard]] std::string_view word() const;  // the value of Ringside-Socket-Event
 };
+inline constexpr int client_flow_line = 6;  // the line of Socket::client that has the flow, counting from 0
 [[nodiscard]] std::string to_string(const SocketEvent&);
 [[nodiscard]] SocketEvent parse_socket_event(std::string_view);  // the result points into the text
 

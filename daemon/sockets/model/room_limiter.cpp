@@ -6,17 +6,18 @@ namespace ringside::sockets {
 RoomLimiter::RoomLimiter(Limits limits)
     : limits_(limits), owners_({.slots = limits.total, .reserve = limits.total / 8}) {}
 
-bool RoomLimiter::acquire(Claim& claim, std::uint64_t owner, std::uint64_t room) {
+bool RoomLimiter::acquire(Claim& claim, std::uint64_t owner, std::uint64_t room, std::string_view client) {
   using enum Claim::State;
   RINGSIDE_ASSERT(claim.state_ == idle);
   claim.limiter_ = this;
   claim.owner_ = owner;
   claim.room_ = room;
+  claim.client_ = client;
   Queue& rooms = rooms_of(owner);
-  claim.state_ = !rooms.try_acquire(room)      ? awaits_room
-                 : !owners_.try_acquire(owner) ? awaits_owner
-                                               : has_slot;
-  if (claim.state_ == awaits_room) claim.ticket_ = rooms.push(room, &claim);
+  claim.state_ = !rooms.try_acquire(room, client) ? awaits_room
+                 : !owners_.try_acquire(owner)    ? awaits_owner
+                                                  : has_slot;
+  if (claim.state_ == awaits_room) claim.ticket_ = rooms.push(room, &claim, client);
   if (claim.state_ == awaits_owner) claim.ticket_ = owners_.push(owner, &claim);
   return claim.state_ == has_slot;
 }
@@ -75,7 +76,7 @@ void RoomLimiter::Claim::move_to(std::uint64_t owner) {
   owner_ = owner;
   state_ = State::awaits_room;
   Queue& rooms = limiter_->rooms_of(owner);
-  ticket_ = rooms.push(room_, this);
+  ticket_ = rooms.push(room_, this, client_);
   limiter_->promote_waiting(rooms);
 }
 

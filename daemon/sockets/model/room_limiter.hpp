@@ -4,7 +4,7 @@
 //
 // This is hierarchical fair queueing. The members that own keys share the worker's slots, and the rooms (keys with
 // sockets) of each owner share that owner's slots. So a hung owner delays only its own rooms, and a busy room only its
-// own sockets.
+// own sockets. The rooms of one client share a turn. A room counts as that of the client whose request has found it idle.
 #pragma once
 
 #include "daemon/base/fair_queue.hpp"
@@ -47,13 +47,15 @@ class RoomLimiter {
     State state_ = State::idle;
     RoomLimiter* limiter_ = nullptr;
     std::uint64_t owner_ = 0, room_ = 0;
+    std::string_view client_;
     FairQueue<Claim*, std::uint64_t>::Ticket ticket_{};  // valid while the claim is waiting
   };
 
   explicit RoomLimiter(Limits);
 
-  // Returns true if the idle claim has got a slot. Otherwise it waits until next() returns it.
-  [[nodiscard]] bool acquire(Claim&, std::uint64_t owner, std::uint64_t room);
+  // Returns true if the idle claim has got a slot. Otherwise it waits until next() returns it. `client` may be
+  // empty, and must stay valid until the claim is released.
+  [[nodiscard]] bool acquire(Claim&, std::uint64_t owner, std::uint64_t room, std::string_view client = {});
   [[nodiscard]] Claim* next();      // gives a slot to a waiting claim; null: none can have one now
   void set_per_owner(std::size_t);  // call next() afterwards
 

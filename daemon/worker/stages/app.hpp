@@ -76,7 +76,7 @@ class AppStage final : public Stage, AppWaiter {
   // shorter than forward.timeout or the upload was incomplete, because the app may not be at fault.
   [[nodiscard]] bool counts_as_app_timeout(forward::Failure why) const {
     if (request_.metadata.is_long_poll && !exchange_.has_client())
-      return false;  // the app was only given limits::stream_grace
+      return false;  // it may have had nothing to send
     return why == forward::Failure::no_answer && forwarding_.routing().local() && exchange_.body_finished() &&
            (!request_.has_caller_timeout() || request_.metadata.timeout >= context_.config.forward.timeout);
   }

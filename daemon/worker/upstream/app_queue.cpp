@@ -10,7 +10,10 @@ namespace ringside::worker {
 
 AppSlots::Acquired AppSlots::acquire(Claim& claim, Wakeups& wakeups, bool may_wait) {
   const std::lock_guard lock(mutex_);
-  if (policy_.try_acquire(claim.workload_, claim.flow_)) return Acquired::at_once;
+  if (policy_.try_acquire(claim.workload_, claim.flow_)) {
+    if (!claim.flow_.empty()) claim.granted_at_ = Clock::now();
+    return Acquired::at_once;
+  }
   record_wait(Clock::now());
   if (!may_wait) return Acquired::refused;
   const bool is_busy_with_other_work = policy_.is_busy_with_other_work();
@@ -26,7 +29,8 @@ void AppSlots::release(Claim& claim) {
   if (claim.ticket_)
     policy_.remove(*std::exchange(claim.ticket_, std::nullopt));
   else
-    policy_.release(claim.workload_, claim.flow_);
+    policy_.release(claim.workload_, claim.flow_,
+                    claim.flow_.empty() ? Duration() : Clock::now() - claim.granted_at_);
   grant_free_slots();
 }
 
@@ -50,6 +54,7 @@ bool AppSlots::may_be_deadlocked(const Claim& waiting) const {
 void AppSlots::grant_free_slots() {
   while (const auto next = policy_.pop()) {
     (*next)->ticket_.reset();
+    (*next)->granted_at_ = Clock::now();
     (*next)->wakeups_->wake(**next);
   }
 }

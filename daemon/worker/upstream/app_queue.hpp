@@ -45,6 +45,7 @@ class AppSlots {
    private:
     friend class AppSlots;
     Wakeups* wakeups_ = nullptr;
+    Instant granted_at_{};                                       // only set if it has a flow
     std::optional<forward::SlotPolicy<Claim*>::Ticket> ticket_;  // set while it waits; guarded by the mutex
   };
   enum class Acquired : std::uint8_t {

@@ -93,6 +93,21 @@ class Backlogs(OwnMembers):
         self.gate.let_finish(1)
         self.wait_path("/code")
 
+    def test_a_job_does_not_wait_for_the_long_job_that_has_the_only_slot_for_jobs(self):
+        self.start("a", "--app-max-concurrency", "8", *PATIENT)
+        first, others = Hold(self), Hold(self)
+        for hold in [first] + [others] * 6:
+            self.in_background(self.post, self.key(handler=hold))
+        self.wait(lambda: len(first.requests + others.requests) == 7, "the requests are running")
+        self.export(20)
+        self.wait_begun(1)
+        self.sent(send(self.a, self.key(), path="/code"))
+        self.in_background(self.post, self.key(handler=others))
+        self.wait(lambda: metric(self.a, "ringside_app_queue") == 7, "the other job and one more request are in line")
+        first.release()
+        self.wait_path("/code")
+        self.assertEqual(self.gate.begun(), 1)
+
     def calling(self, handler, before=lambda: None):
         """Returns a handler that calls a new key with the given one."""
         callee = self.key(handler=handler)

@@ -170,6 +170,35 @@ class Stable(Limited):
         hold.release()
         self.wait(lambda: len(self.bodies(receiver)) == 12, "the other jobs have run")
 
+    def test_a_job_returns_its_permit_while_its_key_is_busy(self):
+        _, b = self.start_with("ab", "[{match: q, concurrency: 1}]")
+        for owner in (self.a, b):
+            hold = Hold(self)
+            busy, sender = self.key(owner, handler=hold), self.key(self.a)
+            self.sent(send(self.a, busy, path="/export", Ringside_Timeout="1h"))
+            hold.arrived()
+            self.assertEqual(self.turn(sender, respond({"send": busy, "path": "/q", "timeout": "1h"})).status, 200)
+            self.wait(lambda: "turn" in self.steps(busy), "the job waits for its key")
+            self.enqueue("q", jobs := Jobs(), 1)
+            self.wait(lambda: jobs.done, "the job for another key has run")
+            hold.release()
+            self.wait_states(sender)
+            self.assertEqual([request.headers["Ringside-Attempt"] for request in hold.requests], ["1", "1"])
+
+    def test_a_job_gets_the_turn_of_a_key_that_is_never_free(self):
+        self.start_with("a", "[{match: q, concurrency: 1}]")
+        jobs, slow = Jobs(), Jobs(takes=0.7)
+        busy = self.key(handler=lambda request: (jobs if request.path == "/q" else slow)(request))
+
+        def keep_busy():
+            while not jobs.done and not self.apps.errors:
+                self.post(busy)
+
+        clients = [self.in_background(keep_busy) for _ in range(3)]
+        self.wait(lambda: self.steps(busy).count("turn") == 2, "requests are lined up")
+        self.sent(send(self.a, busy, path="/q"))
+        self.wait(lambda: all(client.done() for client in clients), "the job has run")
+
     def test_expired_jobs_do_not_use_up_a_rate(self):
         a, b = self.start_with("ab", "[{match: q, rate: 1/1h}]")
         for owner, options in itertools.product((a, b), ({}, {"on_dead": "/refund"})):

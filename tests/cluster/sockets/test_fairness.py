@@ -251,6 +251,48 @@ class Strangers(Fairness):
         permits.release()
         victim.expect("hello")
 
+    def connect_stranger(self, count, **handlers):
+        """Returns the sockets that one client has opened in many rooms, from many addresses of its IPv6 network."""
+        return [self.connect(self.room(**handlers), X_Forwarded_For=f"2001:db8::{number + 1}") for number in range(count)]
+
+    def counted_handler(self):
+        """Returns a handler, the list of its requests, and the semaphore that lets one of them finish."""
+        permits, handled = threading.Semaphore(0), []
+        self.addCleanup(permits.release, 1000)
+        return lambda request: handled.append(request) or permits.acquire() and 200, handled, permits
+
+    def check_clients_take_turns(self, *flags):
+        self.start("a", "--ingress-trusted", "127.0.0.1", *flags, *PATIENT)
+        handler, handled, permits = self.counted_handler()
+        flood, victim = self.connect_stranger(40, message=handler), self.connect(self.room(message=handler))
+        for client in flood:
+            client.send("1")
+        self.wait_for_messages(40)
+        victim.send("hello")
+        self.wait_for_messages(41)
+        for count in range(1, 41):
+            self.wait(lambda: len(handled) >= count, f"{count} messages have begun")
+            permits.release()
+        self.assertIn(b"hello", [request.body for request in handled[:15]])
+
+    def test_a_client_with_many_rooms_gets_one_turn_at_the_app(self):
+        self.check_clients_take_turns("--app-max-concurrency", "2")
+
+    def test_a_client_with_many_rooms_gets_one_turn_at_its_entry_member(self):
+        self.check_clients_take_turns("--forward-in-flight", "8")
+
+    def test_the_closes_of_one_client_do_not_delay_those_of_another(self):
+        self.start("a", "--ingress-trusted", "127.0.0.1", "--app-max-concurrency", "2", *PATIENT)
+        handler, handled, permits = self.counted_handler()
+        flood, victim = self.connect_stranger(60, close=handler), self.connect(self.room(close=handler))
+        for client in [*flood, victim]:
+            client.vanish()
+            self.wait(lambda: self.listed(client.key), "the close is stored")
+        for count in range(1, 61):
+            self.wait(lambda: len(handled) >= count, f"{count} closes have begun")
+            permits.release()
+        self.assertIn(victim.key, [request.key for request in handled[:20]])
+
     def test_a_client_does_not_wait_for_the_closes_of_other_rooms(self):
         self.start("a", "--app-max-concurrency", "8", *PATIENT)
         crowd = [self.connect(self.room(close=self.blocked())) for _ in range(20)]

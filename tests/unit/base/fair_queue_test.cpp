@@ -33,6 +33,27 @@ TEST_CASE("flows take turns, however long their backlogs are") {
   CHECK(queue.empty());
 }
 
+TEST_CASE("a flow of short work gets as much time in a slot as a flow of long work") {
+  Queue queue({.slots = 1});
+  queue.add("aaabbbbbbbbb");
+  std::string order;
+  for (; queue.waiting() > 0; queue.release(order.back(), Millis(order.back() == 'a' ? 40 : 10)))
+    order += queue.pop_all();
+  CHECK(order == "abbbabbbabbb");
+}
+
+TEST_CASE("a stream of new flows doesn't starve a flow of long work") {
+  Queue queue({.slots = 1});
+  queue.add("aa");
+  std::string order = queue.pop_all();
+  for (char name = 'b'; name <= 'h'; ++name) {
+    queue.push(name, name);
+    queue.release(order.back(), Millis(order.back() == 'a' ? 40 : 10));
+    order += queue.pop_all();
+  }
+  CHECK(order == "abcdeafg");
+}
+
 TEST_CASE("the flows of a group share one turn, and take turns among themselves") {
   FairQueue<std::string> queue({.slots = 1, .group_separator = ':'});
   for (const char* name : {"g:1", "g:1", "g:2", "g:3", "a", "a", "a", "b"}) queue.push(name, name);

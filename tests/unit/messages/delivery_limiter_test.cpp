@@ -53,6 +53,15 @@ TEST_CASE("the wait of a delivery for a running one follows from the kinds of bo
     }
 }
 
+TEST_CASE_METHOD(Limiter, "an urgent delivery only waits for a last isolated retry") {
+  a.is_urgent = b.is_urgent = true;
+  REQUIRE(begins(isolated_retry));
+  CHECK(begins(a));
+  for (Entry* each : {&isolated_retry, &a}) limiter.leave(*each);
+  REQUIRE(begins(strict));
+  CHECK_FALSE(begins(b));
+}
+
 TEST_CASE_METHOD(Limiter, "no delivery overtakes a waiting trial until that gives up") {
   REQUIRE((begins(a) && !begins(isolated_retry)));
   CHECK(limiter.enter(b, start) == never);

@@ -133,9 +133,13 @@ TEST_CASE("a complete request keeps its slot after its client has left, until th
 TEST_CASE("once a slow page has been asked for an event stream, such requests keep their slots") {
   Rig rig([](Config& config) { config.app.max_concurrency = 2; });
   const Ask events{.method = "GET", .path = "/e", .fields = {{"Accept", "text/event-stream"}}};
+  Caller& first = rig.send(events);
   rig.send(events);
-  rig.send(events);
+  const int leaves_after = GENERATE(0, 1, 2);  // this many requests have reached the app; 0: never
+  if (leaves_after == 1) first.exchange.leave();
   rig.run_until([&] { return rig.tries.size() == 2; });
+  if (leaves_after == 2) first.exchange.leave();
+  REQUIRE_FALSE(rig.tries[0].aborted);
   rig.at(0).respond();
   rig.send(events);
   bool has_waited = false;
@@ -148,7 +152,10 @@ TEST_CASE("once a slow page has been asked for an event stream, such requests ke
 }
 
 TEST_CASE("the end of an event stream's request whose client has left is no timeout of the app") {
-  Rig rig(with_one_slot);
+  Rig rig([](Config& config) {
+    with_one_slot(config);
+    config.forward.timeout = 100ms;
+  });
   rig.send({.method = "GET", .fields = {{"Accept", "text/event-stream"}}}).exchange.leave();
   rig.run_until([&] { return rig.tries[0].aborted; });
   CHECK(rig.metrics.app_timeouts.value() == 0);
