@@ -34,8 +34,8 @@ PendingOpen::PendingOpen(worker::Context& context, worker::ClientRequest& reques
   waits_until = deadline_ - time / 10;
 }
 
-void PendingOpen::forward(Instant now, SocketId id, std::string_view flow) {
-  const std::string event = to_string(SocketEvent{.kind = SocketEvent::Kind::open, .id = id, .flow = flow});
+void PendingOpen::forward(Instant now, SocketId id) {
+  const std::string event = to_string(SocketEvent{SocketEvent::Kind::open, id});
   route_.feature_field = {event_field, event};
   route_.timeout = std::clamp(std::chrono::ceil<Millis>(deadline_ - now), Millis(1), attempt_time_);
   is_in_flight_ = true;

@@ -13,7 +13,7 @@ class PendingOpen {
   PendingOpen(worker::Context&, worker::ClientRequest&, const http::RequestHead&, worker::Route,
               const worker::Client&);
 
-  void forward(Instant now, SocketId, std::string_view flow);
+  void forward(Instant now, SocketId);
   void turn_away(api::Code);  // asks the client to reconnect
   // Call when the forwarded open has failed with this error. Returns true if it will be retried at `retry_at`.
   [[nodiscard]] bool schedule_retry(Instant now, std::string_view error);

@@ -80,10 +80,16 @@ void check_isolation(const Plan& plan, History& history) {
     const Span so_far{Time(), at};
     if (history.has_fault(so_far, is_other_kind)) continue;
     std::set<std::string> connected;
-    for (std::size_t i = 0; i < plan.members; ++i)
-      if (!history.has_fault(so_far, [i](const Fault& fault) { return fault.members[i]; }))
+    std::size_t returned =
+        0;  // these may find each other before they find the rest, and then form a real side
+    for (std::size_t i = 0; i < plan.members; ++i) {
+      const auto isolates = [i](const Fault& fault) { return fault.members[i]; };
+      if (!history.has_fault(so_far, isolates))
         connected.insert(member_name(i));
-    if (connected.size() > 1 && connected.contains(loser))
+      else if (!history.has_fault({at, at}, isolates, Duration()))
+        ++returned;
+    }
+    if (connected.size() > std::max<std::size_t>(1, returned) && connected.contains(loser))
       history.violations.push_back({"isolated_member_won", "", at,
                                     loser + " is outvoted, although it has always reached another member"});
   }
