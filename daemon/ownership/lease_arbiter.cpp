@@ -61,6 +61,8 @@ void LeaseArbiter::on_gossip(Instant now, GossipView gossip_view) {
       gossip_view.self.address != gossip_view_.self.address)
     is_urgent_ = true;
   if (gossip_view.self != gossip_view_.self) last_change_at_ = now;
+  if (peers_have_store(now)) peers_have_store_until_ += stall_before(now);
+  gossip_at_ = now;
   if (now < awake_until_) awake_until_ = now + limits::member_lease;
   // Other members don't start a doubt when they find the row of a member that has just started (see
   // update_watched_rows()). But they may have served any key until they met this member. So for
@@ -90,6 +92,16 @@ void LeaseArbiter::on_peer_has_store(Instant now) {
   if (!asks_peers(now)) return;
   peers_have_store_until_ = now + limits::store_lost_time;
   begin_doubt(true);
+}
+
+// A stalled process couldn't ask its peers again. If their answer expired in the meantime, it would take its keys back on waking
+// up, and serve outdated values from memory.
+bool LeaseArbiter::peers_have_store(Instant now) const {
+  return now - stall_before(now) < peers_have_store_until_;
+}
+
+Duration LeaseArbiter::stall_before(Instant now) const {
+  return now > gossip_at_ + limits::member_lease ? now - gossip_at_ : Duration();
 }
 
 std::vector<std::string> LeaseArbiter::take_probes() {
@@ -350,7 +362,7 @@ void LeaseArbiter::update_doubt(Instant now) {
   // The extra second gives the changes that were held back time to be stored.
   const bool has_lasted = doubt_ && (!doubt_->may_have_served_foreign_keys ||
                                      has_doubted_for(limits::member_lease_wait + limits::store_check));
-  if (has_lasted && !has_rivals() && now >= peers_have_store_until_ && all_agree_on_ring()) doubt_.reset();
+  if (has_lasted && !has_rivals() && !peers_have_store(now) && all_agree_on_ring()) doubt_.reset();
   for (auto& [id, each] : watched_rows_) {
     if (!each.is_alive_unheard || each.has_lease_expired) continue;
     if (may_serve(each)) begin_doubt(is_rival(each));
@@ -402,7 +414,7 @@ LeaseArbiter::Permit LeaseArbiter::permit() const {
 // A member that regains the store keeps reporting `lacks_store` until it may confirm changes again.
 LeaseArbiter::Verdict LeaseArbiter::verdict(Instant now) const {
   return {.outvoted_by = outvoted_by_,
-          .lacks_store = now < peers_have_store_until_ && (is_failing() || must_delay_changes()),
+          .lacks_store = peers_have_store(now) && (is_failing() || must_delay_changes()),
           .in_doubt = doubt_ || renewal_ == Renewal::in_doubt,
           .awaits_lease = awaits_lease_};
 }

@@ -143,6 +143,9 @@ class LeaseArbiter {
   [[nodiscard]] GossipView::Status status_of(const Presence&) const;
   [[nodiscard]] bool may_serve(const WatchedRow&) const;  // whether that member may still be serving keys
   [[nodiscard]] bool is_rival(const WatchedRow&) const;   // whether it and this member may serve the same key
+  [[nodiscard]] bool peers_have_store(Instant now) const;  // whether on_peer_has_store() still has an effect
+  [[nodiscard]] Duration stall_before(
+      Instant now) const;  // how long the process has just been stalled, if at all
   [[nodiscard]] bool has_suspects() const;
   [[nodiscard]] bool has_rivals() const;
   [[nodiscard]] bool is_removable(const WatchedRow&) const;
@@ -160,6 +163,7 @@ class LeaseArbiter {
 
   const std::string id_;
   GossipView gossip_view_;
+  Instant gossip_at_{};    // the last call of on_gossip()
   Instant awake_until_{};  // extended by on_gossip(), unless the process has stalled
   // Until when on_inconclusive() and on_peer_has_store() have an effect.
   Instant inconclusive_until_{}, peers_have_store_until_{};

@@ -467,6 +467,14 @@ TEST_CASE("a member gives way only while it alone lacks the store") {
   CHECK(world.serving() == "ab");
   pass_asking(4);
   CHECK((world.serving() == "b" && !world.trusts('a')));
+  if (GENERATE(false, true)) {  // the member is paused for longer than it remembers the answer
+    world.at('a').runs = false;
+    world.pass(30s);
+    CHECK(world.verdict('a').lacks_store);
+    world.at('a').runs = true;
+    world.pass(1s);
+    CHECK(world.serving() == "b");
+  }
   world.at('a').has_store = true;
   pass_asking(4);
   CHECK((world.serving() == "ab" && world.confirms('a')));
