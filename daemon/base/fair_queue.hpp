@@ -13,8 +13,10 @@
 //
 // Flows can form groups. A group competes like a single flow, and its flows share its slots by the same rules. That way a
 // thousand flows of one group don't get a thousand times as much as a flow outside it. A flow's group either follows
-// from its name, or is given with its first entry. A group of the first kind that has more than two flows can't go beyond
-// the first half of the reserve, unless it holds no slot.
+// from its name, or is given with its first entry.
+//
+// One flow with long-running work could use up its group's share, and starve the group's other flows while the remaining
+// slots keep turning over. So on behalf of a flow that holds nothing, a group competes with load_for_newcomer().
 #pragma once
 
 #include <algorithm>
@@ -39,10 +41,13 @@ struct FairLimits {
   std::size_t per_flow = none;  // most slots that one flow may hold, unless set_flow_limit() overrides it
   // Flows whose names are equal up to the first of these characters form a group. 0: there are no groups.
   char group_separator = 0;
+  // How much of the reserve the flows of a group may use while the group holds a slot. With `half`, a group of two flows may
+  // still use all of it.
+  enum class GroupReserve : std::uint8_t { nothing, half, all } group_reserve = GroupReserve::half;
 };
 
 // A flow exists only while it holds a slot or has waiting entries, so idle flows cost nothing. The owner limits how many
-// entries wait. Each function takes O(log flows) time, and accepts anything as a flow's name that converts to Name.
+// entries wait. Each function takes O(log flows) time, or O(slots) while groups compete for the reserve, and accepts anything as a flow's name that converts to Name.
 template <class Entry, class Name = std::string>
 class FairQueue {
   struct Flow;
@@ -60,11 +65,16 @@ class FairQueue {
   FairQueue& operator=(const FairQueue&) = delete;
 
   // Adds a flow that exists even while it is idle. Each of its slots counts `cost` times when flows are compared, so a
-  // flow with a cost of 8 gets an eighth of what a competing flow gets, but never nothing. Call it again to change the cost.
+  // flow with a cost of 8 gets an eighth of what a competing flow gets, but never nothing.
   void declare(const auto& name, std::size_t cost) {
-    const auto flow = find_or_add(name);
-    flow->second.is_declared = true;
-    if (std::exchange(flow->second.cost, cost) != cost) reschedule(flow);
+    Flow& flow = find_or_add(name)->second;
+    flow.cost = cost;
+    flow.is_declared = true;
+  }
+  // Makes a declared flow compete as if its slots cost at most this much together. Call pop() afterwards.
+  void cap_load(const auto& name, std::size_t cap) {
+    const auto flow = flows_.find(name);
+    if (std::exchange(flow->second.load_cap, cap) != cap) reschedule(flow);
   }
 
   // Takes a slot for the flow, unless none is free or a waiting entry could have it. If the flow doesn't exist yet, it
@@ -77,12 +87,8 @@ class FairQueue {
       if (found.waiting.empty() && found.running == 0) reschedule(flow);
       return false;
     }
-    ++found.running;
-    ++running_;
-    if (found.group) {
-      ++(*found.group)->second.running;
-      reschedule(*found.group);
-    }
+    add_slot(found);
+    if (found.group) reschedule(*found.group);
     return true;
   }
 
@@ -103,27 +109,25 @@ class FairQueue {
     if (waiting.empty()) reschedule(ticket.flow);
   }
 
-  [[nodiscard]] bool can_pop() const {
-    return !ready_.empty() && has_free_slot(reserve_for(ready_.begin()->second->second));
-  }
+  [[nodiscard]] bool can_pop() const { return next_ready() != ready_.end(); }
 
-  // Whether an entry is waiting whose flow holds no slot, and neither does its group.
-  [[nodiscard]] bool has_unserved() const { return !ready_.empty() && ready_.begin()->first.first == 0; }
+  // If the next entry's flow holds no slot, returns how many flows do, not counting one. That is how much a group, or this
+  // whole queue within a larger one, counts as holding when it competes for that entry.
+  [[nodiscard]] std::optional<std::size_t> load_for_newcomer() const {
+    return load_for_newcomer(ready_, holders_);
+  }
 
   // Gives a slot to the entry whose turn it is, and returns it. nullopt: no entry can start now.
   [[nodiscard]] std::optional<Entry> pop() {
-    if (!can_pop()) return std::nullopt;
-    const auto flow = ready_.begin()->second;
+    const auto next = next_ready();
+    if (next == ready_.end()) return std::nullopt;
+    const auto flow = next->second;
     std::optional<Entry> entry = std::move(flow->second.waiting.front());
     flow->second.waiting.pop_front();
     --waiting_;
-    ++flow->second.running;
-    ++running_;
+    add_slot(flow->second);
     move_back(flow->second.turn);
-    if (const auto group = flow->second.group) {
-      ++(*group)->second.running;
-      move_back((*group)->second.turn);
-    }
+    if (const auto group = flow->second.group) move_back((*group)->second.turn);
     reschedule(flow);
     return entry;
   }
@@ -132,12 +136,14 @@ class FairQueue {
   void release(const auto& name, Duration used = {}) {
     const auto flow = flows_.find(name);
     RINGSIDE_ASSERT(flow != flows_.end() && flow->second.running > 0);
-    --flow->second.running;
+    const bool was_last = --flow->second.running == 0;
     --running_;
-    time_used_ += std::chrono::duration_cast<Millis>(used);
+    holders_ -= was_last;
+    time_used_ += std::chrono::duration_cast<Micros>(used);
     move_back(flow->second.turn, used);
     if (const auto group = flow->second.group) {
       --(*group)->second.running;
+      (*group)->second.holders -= was_last;
       move_back((*group)->second.turn, used);
     }
     reschedule(flow);
@@ -167,8 +173,9 @@ class FairQueue {
   [[nodiscard]] bool empty() const { return running_ == 0 && waiting_ == 0; }
 
  private:
+  using Micros = std::chrono::microseconds;  // the sum over all slots could overflow in nanoseconds
   // Orders the flows that hold equally much. It has the value of time_used_ at which a flow is due, and a unique number.
-  using Turn = std::pair<Millis, std::uint64_t>;
+  using Turn = std::pair<Micros, std::uint64_t>;
   using Rank = std::pair<std::size_t, Turn>;  // the cost of the slots that a flow holds, and its turn
 
   using Ready =
@@ -176,7 +183,7 @@ class FairQueue {
 
   struct Group {
     Turn turn;
-    std::size_t running = 0, flows = 0;
+    std::size_t running = 0, flows = 0, holders = 0;  // `holders` counts the flows that hold a slot
     Ready ready{};
     std::optional<Rank> rank{};  // set while the first of `ready` stands for the group in ready_
   };
@@ -185,7 +192,7 @@ class FairQueue {
   struct Flow {
     std::size_t limit;
     Turn turn;  // increases whenever the flow gets or returns a slot, which moves it behind its equals
-    std::size_t running = 0, cost = 1;
+    std::size_t running = 0, cost = 1, load_cap = FairLimits::none;
     bool is_declared = false;
     std::list<Entry> waiting{};
     std::optional<Rank> rank{};  // set while the flow is in ready_, or in its group's
@@ -199,13 +206,40 @@ class FairQueue {
   // How far into the reserve the flow may reach.
   [[nodiscard]] std::size_t reserve_for(const Flow& flow) const {
     if (flow.running > 0) return 0;
-    const Group* const group = flow.group && limits_.group_separator != 0 ? &(*flow.group)->second : nullptr;
-    return group != nullptr && group->flows > 2 && group->running > 0 ? limits_.reserve / 2 : limits_.reserve;
+    const Group* const group = flow.group ? &(*flow.group)->second : nullptr;
+    if (group == nullptr || group->running == 0 || limits_.group_reserve == FairLimits::GroupReserve::all)
+      return limits_.reserve;
+    if (limits_.group_reserve == FairLimits::GroupReserve::nothing) return 0;
+    return group->flows > 2 ? limits_.reserve / 2 : limits_.reserve;
+  }
+
+  // Returns the first flow that may have a free slot. When only the reserve is left, that can be the idle flow of a group that
+  // holds more than others do.
+  [[nodiscard]] typename Ready::const_iterator next_ready() const {
+    if (!has_free_slot(limits_.reserve)) return ready_.end();
+    auto next = ready_.begin();
+    while (next != ready_.end() && !has_free_slot(reserve_for(next->second->second)))
+      next = groups_.empty() ? ready_.end() : std::next(next);
+    return next;
+  }
+
+  [[nodiscard]] static std::optional<std::size_t> load_for_newcomer(const Ready& ready, std::size_t holders) {
+    if (ready.empty() || ready.begin()->second->second.running > 0) return std::nullopt;
+    return std::max<std::size_t>(holders, 1) - 1;
+  }
+
+  void add_slot(Flow& flow) {
+    const bool is_first = flow.running++ == 0;
+    ++running_;
+    holders_ += is_first;
+    if (!flow.group) return;
+    ++(*flow.group)->second.running;
+    (*flow.group)->second.holders += is_first;
   }
 
   [[nodiscard]] Turn next_turn() { return {time_used_, ++last_turn_}; }
   void move_back(Turn& turn, Duration used = {}) {
-    turn = {std::max(turn.first, time_used_ + std::chrono::duration_cast<Millis>(used)), ++last_turn_};
+    turn = {std::max(turn.first, time_used_ + std::chrono::duration_cast<Micros>(used)), ++last_turn_};
   }
 
   typename Flows::iterator find_or_add(const auto& name, std::string_view group = {}) {
@@ -237,7 +271,7 @@ class FairQueue {
       flows_.erase(at);
       if (group) --(*group)->second.flows;
     } else if (!flow.waiting.empty() && flow.running < flow.limit) {
-      ready.emplace(flow.rank.emplace(flow.running * flow.cost, flow.turn), at);
+      ready.emplace(flow.rank.emplace(std::min(flow.running * flow.cost, flow.load_cap), flow.turn), at);
     }
     if (group) reschedule(*group);
   }
@@ -246,17 +280,18 @@ class FairQueue {
     Group& group = at->second;
     if (group.rank) ready_.erase(*std::exchange(group.rank, std::nullopt));
     if (group.flows == 0) return void(groups_.erase(at));
-    if (!group.ready.empty())
-      ready_.emplace(group.rank.emplace(group.running, group.turn), group.ready.begin()->second);
+    if (group.ready.empty()) return;
+    const std::size_t load = load_for_newcomer(group.ready, group.holders).value_or(group.running);
+    ready_.emplace(group.rank.emplace(load, group.turn), group.ready.begin()->second);
   }
 
   FairLimits limits_;
   Flows flows_;
   Groups groups_;
   Ready ready_;
-  std::size_t running_ = 0, waiting_ = 0;
+  std::size_t running_ = 0, waiting_ = 0, holders_ = 0;
   std::uint64_t last_turn_ = 0;
-  Millis time_used_{};  // by all flows together
+  Micros time_used_{};  // by all flows together
 };
 
 }  // namespace ringside

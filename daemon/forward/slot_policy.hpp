@@ -2,7 +2,7 @@
 // (decisions/0126). Pure: no clock, I/O or threads.
 //
 // Somebody is waiting for requests and for events on connections, so those two share the slots equally. Jobs get whatever
-// is left, and about a ninth of the slots when nothing is, plus one for a second queue. Jobs and events also leave one slot free, because a handler
+// is left, and about a ninth of the slots when nothing is. Jobs and events also leave one slot free, because a handler
 // can't be interrupted when a request arrives. A call from a handler goes first, because its caller is holding a slot.
 //
 // Within each kind of work, flows such as the queues of jobs take turns. The flow of a call must identify its caller.
@@ -44,6 +44,7 @@ class SlotPolicy {
   explicit SlotPolicy(std::size_t slots) : slots_(slots), queue_({.slots = slots}) {
     queue_.declare(request, 1);
     queue_.declare(event, 1);
+    queue_.declare(job, job_cost);
     queue_.declare(call, 0);  // without a cost, calls go before any kind that already holds a slot
     queue_.declare(nested_call, 0);
     for (Kind& each : kinds_) each.flows.declare("", 1);
@@ -76,6 +77,7 @@ class SlotPolicy {
     auto entry = kind(*workload).flows.pop();
     kind(*workload).place.reset();
     if (*workload == request) is_request_overdue_ = false;
+    if (*workload == job) is_job_overdue_ = false;
     update_place(*workload);
     return entry;
   }
@@ -92,10 +94,12 @@ class SlotPolicy {
     count_calls_of(caller, change);
     update_limits();
   }
-  // Lets the next waiting request have the slot that is being kept for calls. The requests before it may never make a
-  // call, or it may be their call and not say so. Call pop() afterwards.
-  void admit_overdue_request() {
-    is_request_overdue_ = waiting(request) > 0;
+  // Call when a request or a job has waited for a long time, and call pop() afterwards.
+  //
+  // The next request may then have the slot that is being kept for calls. The requests before it may never make a call, or
+  // it may be their call and not say so. The next job competes on equal terms with other work if its queue holds no slot.
+  void admit_overdue(Workload workload) {
+    (workload == job ? is_job_overdue_ : is_request_overdue_) = waiting(workload) > 0;
     update_limits();
   }
 
@@ -117,6 +121,7 @@ class SlotPolicy {
 
  private:
   using enum Workload;
+  static constexpr std::size_t job_cost = 8;
 
   struct Kind {
     FairQueue<Entry> flows{{.group_separator = queue_group_separator}};
@@ -149,6 +154,7 @@ class SlotPolicy {
     else if (changed.flows.waiting() > 0 && !changed.place)
       changed.place = queue_.push(workload, workload);
     if (waiting(request) == 0) is_request_overdue_ = false;
+    if (waiting(job) == 0) is_job_overdue_ = false;
     update_limits_after(workload);
   }
 
@@ -165,13 +171,15 @@ class SlotPolicy {
       return at_least_one(left_by(running() - running(each)));
     };
 
-    // If jobs had only one slot at a busy app, a sign-in code would wait for the long export that holds it.
-    const bool needs_second_job = slots_ > 4 && running(job) == 1 && kind(job).flows.has_unserved();
-    queue_.declare(job, needs_second_job ? 0 : 8);
+    // A few long handlers may have used up the share of their kind. Other queues and clients must still get their turn.
+    const auto job_load = kind(job).flows.load_for_newcomer(),
+               event_load = kind(event).flows.load_for_newcomer();
+    queue_.cap_load(job, job_load ? *job_load * (is_job_overdue_ ? 1 : job_cost) : FairLimits::none);
+    queue_.cap_load(event, event_load.value_or(FairLimits::none));
 
     // Events can always have one slot, or long jobs could silence every connection. They also leave one for jobs, unless
     // the app has too few for that.
-    const std::size_t for_jobs = std::max<std::size_t>(slots_ > 4 ? 1 : 0, running(job) + needs_second_job);
+    const std::size_t for_jobs = std::max<std::size_t>(slots_ > 4 ? 1 : 0, running(job));
     std::size_t events = at_least_one(left_by(for_jobs)), jobs = left_by(running(event));
     std::size_t requests = slots_, first_calls = slots_;
 
@@ -184,6 +192,9 @@ class SlotPolicy {
       // We can't tell whose calls are whose, so all of them count against jobs and events.
       events = at_least_one(left_by(for_jobs + calls()));
       jobs = std::min(jobs, at_least_one(left_by(running(event) + calls())));
+      // A queue or client that has nothing running isn't the one whose calls are waiting.
+      if (job_load) jobs = std::max(jobs, without_last_slot(job));
+      if (event_load) events = std::max(events, std::min(without_last_slot(event), left_by(for_jobs)));
       if (waiting(request) > 0) {  // or they would take the slot that the request has to leave free
         events = std::min(events, without_last_slot(event));
         jobs = std::min(jobs, without_last_slot(job));
@@ -200,7 +211,7 @@ class SlotPolicy {
   std::array<Kind, 5> kinds_;                   // indexed by Workload
   std::map<std::string, int> calls_by_caller_;  // those that are running, waiting for a slot or blocked
   int blocked_calls_ = 0;                       // waiting for their key's turn
-  bool app_makes_calls_ = false, is_request_overdue_ = false;
+  bool app_makes_calls_ = false, is_request_overdue_ = false, is_job_overdue_ = false;
 };
 
 }  // namespace ringside::forward

@@ -38,12 +38,7 @@ void DeliveryCall::start(const worker::IncomingRequest& call, bool) {
         },
         [this](bool) { reply_text(204); });
   if (target == replan_path) return replan(call.key);
-  if (target == turn_path)
-    return row_edit_.start(
-        call.key, worker::RowEdit::Kind::read,
-        [](const keys::StateSnapshot&) { return std::optional<keys::Change>(); },
-        [this](const worker::RowEdit::End& end) { end ? reply_text(204) : refuse(end.error()); },
-        {.awaits_store = false, .takes_turn = true});
+  if (target == turn_path) return reserve_turn(call.key);
 
   const auto query = worker::query_of(target);
   const auto id = query ? keys::parse_repeat_id(query->get("id").value_or("")) : std::nullopt;
@@ -77,7 +72,18 @@ void DeliveryCall::replan(const std::string& key) {
                   [this](const worker::RowEdit::End& end) { end ? reply_text(204) : refuse(end.error()); });
 }
 
+void DeliveryCall::reserve_turn(std::string_view key) {
+  TurnReservation::List& all = context_.features->get<Worker>().reservations;
+  const auto added = all.emplace(all.end(), context_, all);
+  reservation_ = &*added;
+  added->start(added, key, [this](bool has_turn) {
+    reservation_ = nullptr;
+    has_turn ? reply_text(204) : refuse({api::Code::overloaded, "the key's turn can't be had here now"});
+  });
+}
+
 void DeliveryCall::cancel() {
+  if (reservation_ != nullptr) std::exchange(reservation_, nullptr)->remove();
   row_edit_.cancel();
   query_.cancel();
 }

@@ -18,7 +18,7 @@ namespace ringside::messages {
 inline constexpr std::string_view isolated_retry_path = "/v1/deliveries/trial";
 // POST to a member, to abort a cancelled message. ?id= and ?callers= are the fields of Cancelled.
 inline constexpr std::string_view abort_path = "/v1/deliveries/abort";
-// POST, routed by a key. Responds as soon as it has the key's turn.
+// POST, routed by a key. Responds as soon as it has the key's turn (TurnReservation).
 inline constexpr std::string_view turn_path = "/v1/deliveries/turn";
 // GET from a member. Returns the ids of the messages that its app is handling, one per line.
 inline constexpr std::string_view running_path = "/v1/deliveries/running";
@@ -36,7 +36,8 @@ inline constexpr std::string_view queue_field = "Ringside-Job-Queue";
 // The deadline of a message that has one, in milliseconds since 1970.
 inline constexpr std::string_view start_by_field = "Ringside-Start-By";
 // How many milliseconds a delivery may wait for its key before it is refused with key_queue_full. Absent: no limit.
-inline constexpr std::string_view key_wait_field = "Ringside-Key-Wait";
+// The suffix lets a delivery that has already waited its turn go to the front of the key's queue.
+inline constexpr std::string_view key_wait_field = "Ringside-Key-Wait", goes_first_suffix = " first";
 
 // The header Ringside-Trial marks a delivery as an isolated retry. Its value is one of these words, which
 // says which of the message's isolated retries this is, followed by the encoded key of the outbox. "lost"
@@ -57,6 +58,8 @@ inline constexpr std::string_view cut_off_isolated_retry = "closed";
 [[nodiscard]] worker::RowEdit::Edit store_attempt_marker(std::string key, keys::RepeatId, PoisonStatus,
                                                          bool& is_gone);
 
+class TurnReservation;
+
 class DeliveryCall final : public worker::KeyCall {
  public:
   explicit DeliveryCall(worker::HttpExchange& owner)
@@ -67,8 +70,10 @@ class DeliveryCall final : public worker::KeyCall {
 
  private:
   void replan(const std::string& key);
+  void reserve_turn(std::string_view key);
 
   worker::RowEdit row_edit_;
+  TurnReservation* reservation_ = nullptr;  // set while it waits for the turn
   // The message was cancelled or replaced before the marker could be stored.
   bool is_message_gone_ = false;
 };

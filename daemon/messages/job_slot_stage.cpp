@@ -30,6 +30,7 @@ worker::Next JobSlotStage::on_app() {
   std::unique_lock lock(shared.mutex);
   slots.enter(*this, request_.feature_field(queue_field), request_.key, now);
   const JobSlots::State entered = state();
+  const bool is_behind_key = waits_for_key();
   lock.unlock();
 
   using enum JobSlots::State;
@@ -42,7 +43,7 @@ worker::Next JobSlotStage::on_app() {
     return worker::Next::go;
   }
   waits_at_ = worker_.waiting_.insert(worker_.waiting_.end(), this);
-  timing_.enter(entered == behind_key ? obs::Step::turn : obs::Step::queue);
+  timing_.enter(is_behind_key ? obs::Step::turn : obs::Step::queue);
   forwarding_.key_awaited(now);
   return act(forward::CountAsQueued{});  // or a backlog could use up forward.in_flight
 }
@@ -102,7 +103,8 @@ void JobSlotStage::start_others(Instant now) {
 }
 
 void JobSlotStage::limit_key_wait() {
-  const std::string_view time = request_.feature_field(key_wait_field);
+  std::string_view field = request_.feature_field(key_wait_field);
+  const std::string_view time = take_until(field, ' ');
   if (!time.empty() && !forwarding_.routing().executed_maybe())
     key_wait_timer_.after(Millis(integer_or(time, 0)));
 }
@@ -110,7 +112,7 @@ void JobSlotStage::limit_key_wait() {
 // A delivery that is only waiting for the app stays, because it would lose its place among the other queues.
 void JobSlotStage::end_key_wait() {
   std::unique_lock lock(worker_.shared_.mutex);
-  const bool is_behind_key = state() == JobSlots::State::behind_key;
+  const bool is_behind_key = waits_for_key();
   lock.unlock();
   if (is_behind_key || turn_.is(keys::Turn::State::waiting))
     answer(

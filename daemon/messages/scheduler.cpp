@@ -23,6 +23,10 @@ using keys::Lane;
 // Firing more timers in one go would delay the worker's connections.
 constexpr int timers_per_run = 256;
 
+std::string_view key_busy_cause() {
+  return api::row(api::Code::key_queue_full).name;
+}
+
 // Enough deliveries are prepared to refill all of the app's slots for jobs.
 FairLimits backlog_limits(const config::Config& config, char group_separator) {
   return {.slots = job_limits(config.app.max_concurrency).slots,
@@ -112,11 +116,11 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
                                : due.message && due.message->options().deadline
                                    ? std::to_string(due.message->deadline().time_since_epoch().count())
                                    : std::string();
-  // Giving up would cost a message with an attempt marker a write.
-  const std::string key_wait =
-      due.has_permit && !has_attempt_marker_ && scheduler_.permits_.limits_concurrency(due.queue)
-          ? std::to_string(scheduler_.key_waits_.limit_for(due.message->receiver).count())
-          : std::string();
+  std::string key_wait;
+  if (due.has_permit && scheduler_.permits_.limits_concurrency(due.queue)) {
+    key_wait = std::to_string(scheduler_.key_waits_.limit_for(due.message->receiver).count());
+    if (scheduler_.key_waits_.has_waited_for(due.message->receiver)) key_wait += goes_first_suffix;
+  }
   if (due.message) {
     request.delivery = id;
     request.feature_fields = {
@@ -244,9 +248,10 @@ void Scheduler::drain(std::function<void()> on_idle) {
   on_idle_ = std::move(on_idle);
   permits_.drain([this] { start_due_deliveries_soon(); });
   if (waiting() > 0) start_due_deliveries_soon();
-  for (Delivery& delivery : deliveries_)
-    if (std::exchange(delivery.turn_call_, nullptr) || delivery.retry_timer_.pending())
-      delivery.retry_timer_.after({});
+  for (Delivery& delivery : deliveries_) {
+    if (delivery.turn_call_) stop_waiting_for_receiver(delivery, false);
+    if (delivery.retry_timer_.pending()) delivery.retry_timer_.after({});
+  }
 }
 
 void Scheduler::cut(worker::Cut what) {
@@ -523,14 +528,21 @@ void Scheduler::retry_later(Delivery& delivery) {
 void Scheduler::wait_for_receiver(Delivery& delivery) {
   delivery.release_permit();
   const std::string& receiver = delivery.due.message->receiver;
+  key_waits_.extend(receiver);
   delivery.turn_call_ = std::make_unique<worker::OwnCall>(context_);
-  delivery.turn_call_->send({.key = receiver, .method = "POST", .target = turn_path},
-                            [this, &delivery, &receiver](const worker::OwnCall::Answer& answer) {
-                              delivery.turn_call_.reset();
-                              if (answer.status != 204) return retry_later(delivery);
-                              key_waits_.extend(receiver);
-                              delivery.finish(DueEnd::postponed);
-                            });
+  delivery.turn_call_->send(
+      {.key = receiver, .method = "POST", .target = turn_path, .timeout = limits::busy_key_wait},
+      [this, &delivery](const worker::OwnCall::Answer& answer) {
+        stop_waiting_for_receiver(delivery, answer.status == 204);
+      });
+}
+
+// Only a stored result clears an attempt marker.
+void Scheduler::stop_waiting_for_receiver(Delivery& delivery, bool is_free) {
+  delivery.turn_call_.reset();
+  if (is_free && !delivery.has_attempt_marker_) return delivery.finish(DueEnd::postponed);
+  record_attempt_result(delivery,
+                        {.cause = std::string(key_busy_cause()), .outcome = OwnResult::Outcome::busy});
 }
 
 // Whether the message was already due before its key moved to this member. If so, it may have crashed the
@@ -604,11 +616,10 @@ void Scheduler::send_message(Delivery& delivery) {
 void Scheduler::record_attempt_result(Delivery& delivery, const OwnResult& result) {
   Due& due = delivery.due;
   const Message& message = *due.message;
-  if (result.is_busy() && !delivery.has_attempt_marker_) {
-    const bool is_key_busy = result.cause == api::row(api::Code::key_queue_full).name;
-    return is_key_busy && due.has_permit && !on_idle_ ? wait_for_receiver(delivery) : retry_later(delivery);
-  }
-  if (due.has_permit) key_waits_.reset(message.receiver);
+  if (due.has_permit && !on_idle_ && result.is_busy() && result.cause == key_busy_cause())
+    return wait_for_receiver(delivery);
+  if (result.is_busy() && !delivery.has_attempt_marker_) return retry_later(delivery);
+  if (due.has_permit && !result.is_busy()) key_waits_.reset(message.receiver);
   if (result.is_rate_limited) delivery.queue_pause_ = result.retry_after;
   switch (end_of_delivery(due.key, message, result, delivery.has_attempt_marker_,
                           [&] { return serves_key(due.key); })) {

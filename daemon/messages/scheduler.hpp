@@ -135,6 +135,7 @@ class Scheduler {
   void take_destination_slots(Delivery&);  // applies the limits per receiving key and member
   void retry_later(Delivery&);
   void wait_for_receiver(Delivery&);
+  void stop_waiting_for_receiver(Delivery&, bool is_free);
   void begin_attempt(Delivery&);
   [[nodiscard]] bool is_inherited(const Due&) const;  // was due before its key moved here
   void send_message(Delivery&);

@@ -47,6 +47,7 @@ class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
 
   // Called before an attempt goes to this member's app. Waits for the limiter if necessary.
   worker::Next on_app() override {
+    if (request_.feature_field(key_wait_field).ends_with(goes_first_suffix)) turn_stage_.go_first();
     if (try_enter_limiter()) return worker::Next::go;
     forwarding_.key_awaited(Clock::now());
     exchange_.set_timer();

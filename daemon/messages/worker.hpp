@@ -5,6 +5,7 @@
 #include "daemon/messages/clock_repair.hpp"
 #include "daemon/messages/node.hpp"
 #include "daemon/messages/scheduler.hpp"
+#include "daemon/messages/turn_reservation.hpp"
 
 namespace ringside::messages {
 
@@ -16,6 +17,7 @@ class Worker final : public worker::FeatureWorker {
 
   Node& node;
   WorkerDeliveries deliveries;
+  TurnReservation::List reservations;
 
  private:
   // Adds the stages (steps in the handling of a request) that a request needs if it delivers a message.

@@ -332,7 +332,7 @@ void HeldSocket::acquire_slot(Instant now, RoomLimiter& limiter) {
 // If the client has just left, advance() is already scheduled, and will release the slot of its open.
 void HeldSocket::use_slot(Instant now) {
   if (!open_) return send_message(now);
-  if (core_.is_opening()) open_->forward(now, handshake.id, handshake.flow);
+  if (core_.is_opening()) open_->forward(now, handshake.id);
 }
 
 std::uint64_t HeldSocket::owner() {
@@ -370,8 +370,7 @@ void HeldSocket::send_message(Instant now) {
     text = to_string(SocketEvent{.kind = SocketEvent::Kind::message,
                                  .id = handshake.id,
                                  .number = core_.message_number(),
-                                 .has_backlog = core_.has_further_messages(),
-                                 .flow = handshake.flow});
+                                 .has_backlog = core_.has_further_messages()});
     request.feature_fields[0] = {event_field, text};
   }
   request_->send(request, [this] { schedule(); });

@@ -78,6 +78,11 @@ Result<HeldSocket*, api::Problem> HeldSockets::add(const http::RequestHead& head
   return &sockets_.try_emplace(next_number_++, *this, client, std::move(handshake)).first->second;
 }
 
+std::string_view HeldSockets::flow_of(SocketId id) const {
+  const auto at = sockets_.find(id.number);
+  return at == sockets_.end() ? std::string_view() : at->second.handshake.flow;
+}
+
 // The write batch flushes links before connections, so registering as a link lets the output of all sockets
 // go out together. If a key has a backlog of messages, each one waits for many turns anyway, so its
 // completion is delayed briefly and processed in a batch, which is cheaper.

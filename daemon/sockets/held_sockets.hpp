@@ -24,6 +24,7 @@ class HeldSockets final : net::Flushable {
   // client_left().
   [[nodiscard]] Result<HeldSocket*, api::Problem> add(const http::RequestHead&, const worker::Route&,
                                                       worker::Downstream&, std::string flow);
+  [[nodiscard]] std::string_view flow_of(SocketId) const;  // as given to add(); empty: the socket is gone
   // Call when the view (this member's picture of the cluster) has changed.
   void on_view(bool have_members_changed);
   void cut(worker::Cut);  // aborts the selected kind of requests in flight

@@ -59,12 +59,11 @@ class SocketStage final : public worker::Stage {
 
   // Call for each request, before on_source(). At the app, the kinds of event take turns, and so do the clients within each
   // kind. Rooms don't, because a client can open sockets in as many as it likes.
-  void begin(const SocketEvent& event) {
+  void begin(const SocketEvent& event, std::string_view flow) {
     event_ = event;
+    client_flow_ = flow;
     if (context_.config.app.max_concurrency == 0) return;
-    flow_.assign(event.has_backlog ? "backlog" : event.word())
-        .append(1, queue_group_separator)
-        .append(event.flow);
+    flow_.assign(event.has_backlog ? "backlog" : event.word()).append(1, queue_group_separator).append(flow);
     request_.flow = flow_;
   }
 
@@ -98,7 +97,7 @@ class SocketStage final : public worker::Stage {
   // Called just before the request is sent to the app. Adds the event's headers.
   void on_send(worker::UpstreamHead& head) override {
     if (event_.kind == Kind::open)
-      client_description_ = describe_client(head.get(), head.app_origin(), event_.flow);
+      client_description_ = describe_client(head.get(), head.app_origin(), client_flow_);
     else
       restore_client(head.get(), socket_ ? socket_->client : event_.client);
     head.add("Ringside-Socket-Event", event_.word());
@@ -112,6 +111,7 @@ class SocketStage final : public worker::Stage {
   // Called just before the request is forwarded to another member.
   void on_forward(worker::UpstreamHead& head) override {
     head.add(event_field, request_.feature_field(event_field));
+    if (!request_.is_delivery() && !client_flow_.empty()) head.add(flow_field, client_flow_);
     was_forwarded_ = true;
   }
 
@@ -323,6 +323,7 @@ class SocketStage final : public worker::Stage {
   std::string body_;
   std::string client_description_;  // for an open: the value of Socket::client
   std::string flow_;                // storage for IncomingRequest::flow
+  std::string client_flow_;         // see flow_of_client()
   bool was_forwarded_ = false;
   std::string id_, code_, ttl_;            // storage for the values of added headers
   worker::LinkStore stream_field_values_;  // storage for rewritten Ringside-Stream values

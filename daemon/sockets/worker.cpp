@@ -94,7 +94,10 @@ void Worker::choose_stages(worker::FeatureStages& stages) {
 
   using enum worker::FeatureStages::Position;
   if (request.route != nullptr) stages.add<HandshakeStage>(first);  // only at the entry member
-  stages.add<SocketStage>(in_turn, stages.turn_stage(), *this).begin(event);
+  const std::string_view flow = request.is_delivery()                   ? event.stored_flow()
+                                : request.from_member || !held_sockets_ ? request.feature_field(flow_field)
+                                                                        : held_sockets_->flow_of(event.id);
+  stages.add<SocketStage>(in_turn, stages.turn_stage(), *this).begin(event, flow);
 }
 
 // This is not a warning, because apps also use these statuses to disconnect a client on purpose.

@@ -3,7 +3,7 @@
 //
 // A delivery is the request that carries a stored message to its receiving key. It waits here before it asks for its
 // key's turn, so a waiting job never blocks the key's requests. Queues share the slots fairly. Each key competes with
-// only one delivery per queue, because any further ones would hold a slot just to wait for that key.
+// only one delivery per queue and two in all, because any further ones would hold a slot just to wait for that key.
 #pragma once
 
 #include <boost/intrusive/list.hpp>
@@ -24,20 +24,28 @@ class JobSlots {
  public:
   enum class State : std::uint8_t {
     outside,
-    behind_key,  // waits for an earlier delivery with the same key and queue
-    queued,      // waits for a slot
+    behind_key,     // waits for an earlier delivery with the same key and queue
+    behind_queues,  // waits for the deliveries of other queues with the same key
+    queued,         // waits for a slot
     running,
     slow,  // still running, but its slot has been reclaimed
   };
   class Entry : public boost::intrusive::list_base_hook<> {
    public:
     [[nodiscard]] State state() const { return state_; }
+    [[nodiscard]] bool waits_for_key() const {
+      return state_ == State::behind_key || state_ == State::behind_queues;
+    }
 
    private:
     friend class JobSlots;
     State state_ = State::outside;
+    [[nodiscard]] std::string_view key() const {
+      return std::string_view(queue_and_key_).substr(queue_.size() + 1);
+    }
+
     std::string queue_, queue_and_key_;
-    FairQueue<Entry*>::Ticket ticket_{};  // its place in keys_ or slots_, while it waits there
+    FairQueue<Entry*>::Ticket ticket_{};  // its place in the FairQueue in which it waits
     Instant began_{};
   };
 
@@ -61,9 +69,12 @@ class JobSlots {
 
  private:
   void start(Entry&, Instant now);
+  [[nodiscard]] bool pass_other_queues(Entry&);  // false: it has to wait for them
   void queue_for_slot(Entry&);
+  void admit_next_of_queue(Entry& former);
 
-  FairQueue<Entry*> keys_{{.per_flow = 1}}, slots_;
+  // An entry passes these in order. Their flows are pairs of a queue and a key, keys, and queues.
+  FairQueue<Entry*> keys_{{.per_flow = 1}}, queues_of_keys_{{.per_flow = 2}}, slots_;
   boost::intrusive::list<Entry> running_;  // oldest first
   std::size_t slow_ = 0;
   Instant app_queue_moved_at_{};  // when the oldest delivery last ended after a long time

@@ -1,8 +1,8 @@
 // Decides how long a job may hold its queue's permit while it waits for its key (decisions/0127). Pure: no clock, I/O or
 // threads.
 //
-// A job that has waited too long returns its permit, and asks for another once the key has become free. A key that is
-// never free for long would starve such a job, so the time grows with each round.
+// A job that has waited too long returns its permit, and asks for another once the key has become free. If that takes too
+// long, the key is busy again. That could starve the job, so the time grows with each round.
 #pragma once
 
 #include <algorithm>
@@ -19,7 +19,9 @@ class KeyWaits {
     return at == limits_.end() ? limits::permit_key_wait : at->second;
   }
 
-  // Call when a job that has returned its permit finds the key free.
+  [[nodiscard]] bool has_waited_for(const std::string& key) const { return limits_.contains(key); }
+
+  // Call when a job returns its permit because the key is busy.
   void extend(const std::string& key) {
     const Millis longer = std::min<Millis>(4 * limit_for(key), limits::timeout_max);
     if (limits_.size() >= limits::busy_keys) limits_.clear();  // cancelled jobs leave their entries behind

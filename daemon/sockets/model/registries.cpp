@@ -68,7 +68,8 @@ class AfterEarlierCloses final : public keys::Condition {
 Registries::Registries(ProcessId self, messages::Outboxes& outboxes, Send send)
     : PartType(type_tag<SocketRegistry>), self_(self), outboxes_(outboxes), send_(std::move(send)) {
   const auto flow_of = [](const messages::Message& message) {
-    return message.own_options ? parse_socket_event(message.options().event).flow : std::string_view();
+    return message.own_options ? parse_socket_event(message.options().event).stored_flow()
+                               : std::string_view();
   };
   outboxes.set_event_producer({event_field, is_untried_event, flow_of});
 }

@@ -46,5 +46,7 @@ class Registries final : public keys::PartType {
 // The header in which members tell each other which SocketEvent a request delivers. The app gets only the
 // socket's id in it.
 inline constexpr std::string_view event_field = "Ringside-Socket";
+// The header in which an entry member passes on the flow_of_client() of an open or a message.
+inline constexpr std::string_view flow_field = "Ringside-Socket-Flow";
 
 }  // namespace ringside::sockets

@@ -183,8 +183,8 @@ std::string to_string(const SocketEvent& event) {
       .append(std::to_string(event.number));
   if (!event.state.empty() || !event.client.empty())
     text.append(" ").append(event.state).append("\n").append(event.client);
-  else if (event.has_backlog || !event.flow.empty())
-    text.append(" ").append(event.has_backlog ? backlog_mark : "").append(event.flow);
+  else if (event.has_backlog)
+    text.append(" ").append(backlog_mark);
   return text;
 }
 
@@ -193,15 +193,17 @@ SocketEvent parse_socket_event(std::string_view text) {
   const auto id = parse_socket_id(take_until(text, ' '));
   const auto number = parse_integer(take_until(text, ' '));
   SocketEvent event{kind, id.value_or(SocketId()), number ? *number : 0};
-  if (text.find('\n') == text.npos) {  // a state would be followed by a newline
-    event.has_backlog = take_prefix(text, backlog_mark);
-  } else {
-    event.state = take_until(text, '\n');
-    event.client = text;
-    for (int line = 0; line < client_flow_line; ++line) take_until(text, '\n');
-  }
-  event.flow = text;
+  event.has_backlog = text == backlog_mark;  // a state would be followed by a newline
+  if (event.has_backlog) return event;
+  event.state = take_until(text, '\n');
+  event.client = text;
   return event;
+}
+
+std::string_view SocketEvent::stored_flow() const {
+  std::string_view lines = client;
+  for (int line = 0; line < client_flow_line; ++line) take_until(lines, '\n');
+  return lines;
 }
 
 // --- the order of closes and opens

@@ -82,9 +82,9 @@ struct SocketEvent {
   std::int64_t number = 0;
   std::string_view state{}, client{};  // as in Socket; only set for events in the outbox
   bool has_backlog = false;  // more messages of the socket are waiting; never set for events in the outbox
-  std::string_view flow{};   // see flow_of_client(). Events in the outbox have it in `client`
 
-  [[nodiscard]] std::string_view word() const;  // the value of Ringside-Socket-Event
+  [[nodiscard]] std::string_view word() const;         // the value of Ringside-Socket-Event
+  [[nodiscard]] std::string_view stored_flow() const;  // the flow_of_client() in `client`
 };
 inline constexpr int client_flow_line = 6;  // the line of Socket::client that has the flow, counting from 0
 [[nodiscard]] std::string to_string(const SocketEvent&);

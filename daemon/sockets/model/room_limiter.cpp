@@ -42,7 +42,10 @@ RoomLimiter::Queue& RoomLimiter::rooms_of(std::uint64_t owner) {
   if (const auto at = rooms_.find(owner); at != rooms_.end()) return at->second;
   if (rooms_.size() >= kept_queues)
     std::erase_if(rooms_, [](const auto& each) { return each.second.empty(); });
-  Queue& rooms = rooms_.try_emplace(owner, FairLimits{.per_flow = limits_.per_room}).first->second;
+  Queue& rooms = rooms_
+                     .try_emplace(owner, FairLimits{.per_flow = limits_.per_room,
+                                                    .group_reserve = FairLimits::GroupReserve::all})
+                     .first->second;
   set_slots_of(rooms);
   return rooms;
 }

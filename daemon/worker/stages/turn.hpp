@@ -47,6 +47,9 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   void set_condition(std::function<std::shared_ptr<keys::Condition>()> make) {
     make_condition_ = std::move(make);
   }
+  void go_first() {
+    goes_first_ = true;
+  }  // puts the request at the front of the key's queue, if it has to wait
   // Gives up the turn without a commit.
   void release() {
     check_timer_.cancel();
@@ -75,6 +78,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   void on_source(RequestSource source) override {
     is_own_delivery_ = source.internal_request != nullptr && source.internal_request->is_own_delivery();
     make_condition_ = nullptr;
+    goes_first_ = false;
   }
 
   // Called before the request is sent to this node's app.
@@ -316,6 +320,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     affinity_.add_placement_to(access);
     if (request_.is_delivery() || request_.event)
       access.traffic = request_.is_delivery() ? keys::Traffic::delivery : keys::Traffic::event;
+    if (goes_first_) access.arrived = {};
     if (make_condition_) access.condition = make_condition_();
     is_handoff_ = access.is_handoff;
     switch (guard_.acquire(request_.key, std::move(access), false, snapshot)) {
@@ -622,6 +627,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   WaitsStage& waits_;
   TimingStage& timing_;
   HistoryStage& history_;
+  bool goes_first_ = false;
   bool is_own_delivery_ = false;  // a delivery that the key has sent to itself
   bool is_handoff_ = false;       // served by a former owner that has yet to release the key
   std::function<std::shared_ptr<keys::Condition>()> make_condition_;

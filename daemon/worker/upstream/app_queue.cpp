@@ -40,9 +40,9 @@ void AppSlots::add_blocked_calls(std::string_view caller, int change) {
   grant_free_slots();
 }
 
-void AppSlots::admit_overdue_request() {
+void AppSlots::admit_overdue(forward::Workload workload) {
   const std::lock_guard lock(mutex_);
-  policy_.admit_overdue_request();
+  policy_.admit_overdue(workload);
   grant_free_slots();
 }
 

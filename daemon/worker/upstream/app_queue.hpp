@@ -67,7 +67,7 @@ class AppSlots {
 
   // For these three, see SlotPolicy.
   void add_blocked_calls(std::string_view caller, int change);
-  void admit_overdue_request();
+  void admit_overdue(forward::Workload);
   [[nodiscard]] bool may_be_deadlocked(
       const Claim& waiting) const;  // false if the claim has just got its slot
 

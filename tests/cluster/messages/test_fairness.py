@@ -250,6 +250,14 @@ class Backlogs(OwnMembers):
         self.wait(lambda: self.steps(key) == ["queue"], "the job waits for a slot")
         self.assertEqual(self.post(key).status, 200)
 
+    def test_the_jobs_of_many_queues_for_one_key_leave_the_slots_to_others(self):
+        self.start("a", "--app-max-concurrency", "8", *PATIENT)
+        busy = self.key()
+        for queue in range(8):
+            self.turn(self.key(), respond({"send": busy, "path": "/export", "queue": f"q{queue}"}))
+        self.wait(lambda: len(self.steps(busy)) == 8, "all jobs have arrived")
+        self.assertNotIn("queue", self.steps(busy))
+
     def test_a_request_waits_for_a_job_to_end_and_goes_before_the_backlog(self):
         self.start("a", "--app-max-concurrency", "1", "--forward-queue-wait", "1ms", *PATIENT)
         self.export(20)

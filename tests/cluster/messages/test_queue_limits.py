@@ -185,6 +185,27 @@ class Stable(Limited):
             self.wait_states(sender)
             self.assertEqual([request.headers["Ringside-Attempt"] for request in hold.requests], ["1", "1"])
 
+    def test_a_job_that_has_waited_without_its_permit_keeps_its_place_at_its_key(self):
+        self.start_with("a", "[{match: q, concurrency: 1}]")
+        first, later, jobs = Hold(self), [], Jobs()
+        busy = self.key(handler=lambda request: jobs(request) if request.path == "/q" else first(request) if not first.requests else
+                        later.append(hold := Hold(self)) or hold(request))
+        self.in_background(self.post, busy)
+        first.arrived()
+        self.sent(send(self.a, busy, path="/q"))
+        self.wait(lambda: "turn" in self.steps(busy), "the job waits for its key")
+        self.enqueue("q", other := Jobs(), 1)
+        self.wait(lambda: other.done, "the job has returned its permit")
+        answers = [self.in_background(self.post, busy) for _ in range(3)]
+        self.wait(lambda: self.steps(busy).count("turn") >= 3, "three requests are waiting behind it")
+        first.release()
+        self.wait(lambda: later, "a request has its turn")
+        if not jobs.done:  # the machine was too slow for the reservation, but the job still goes before the other two
+            self.wait(lambda: self.steps(busy).count("turn") == 3, "the job is back")
+        later[0].release()
+        self.wait(lambda: jobs.done, "the job has run")
+        self.wait(lambda: [hold.release() for hold in later] and all(answer.done() for answer in answers), "the requests have ended")
+
     def test_a_job_gets_the_turn_of_a_key_that_is_never_free(self):
         self.start_with("a", "[{match: q, concurrency: 1}]")
         jobs, slow = Jobs(), Jobs(takes=0.7)

@@ -294,8 +294,8 @@ class Strangers(Fairness):
         self.assertIn(victim.key, [request.key for request in handled[:20]])
 
     def test_a_client_does_not_wait_for_the_closes_of_other_rooms(self):
-        self.start("a", "--app-max-concurrency", "8", *PATIENT)
-        crowd = [self.connect(self.room(close=self.blocked())) for _ in range(20)]
+        self.start("a", "--ingress-trusted", "127.0.0.1", "--app-max-concurrency", "8", *PATIENT)
+        crowd = self.connect_stranger(20, close=self.blocked()) + [self.connect(self.room(close=self.blocked()))]
         first = self.connect(key := self.room())
         for client in crowd:
             client.vanish()

@@ -36,8 +36,9 @@ TEST_CASE("flows take turns, however long their backlogs are") {
 TEST_CASE("a flow of short work gets as much time in a slot as a flow of long work") {
   Queue queue({.slots = 1});
   queue.add("aaabbbbbbbbb");
+  const Duration unit = GENERATE(Duration(Millis(10)), Duration(Millis(1)) / 10);
   std::string order;
-  for (; queue.waiting() > 0; queue.release(order.back(), Millis(order.back() == 'a' ? 40 : 10)))
+  for (; queue.waiting() > 0; queue.release(order.back(), unit * (order.back() == 'a' ? 4 : 1)))
     order += queue.pop_all();
   CHECK(order == "abbbabbbabbb");
 }
@@ -93,6 +94,25 @@ TEST_CASE("a reserve of one slot can go to a group's second flow, but not to a c
   const bool is_crowd = GENERATE(false, true);
   REQUIRE((queue.try_acquire("g:1") && queue.try_acquire(is_crowd ? "g:2" : "g:1")));
   CHECK(queue.try_acquire("g:3") == !is_crowd);
+}
+
+TEST_CASE("the reserve goes to an idle flow although a group that holds less is waiting") {
+  FairQueue<char, char> queue({.slots = 3, .reserve = 1, .group_reserve = FairLimits::GroupReserve::all});
+  REQUIRE((queue.try_acquire('a', "small") && queue.try_acquire('b', "large") &&
+           queue.try_acquire('c', "large")));
+  queue.push('a', 'a', "small");
+  queue.push('d', 'd', "large");
+  CHECK(queue.pop() == 'd');
+}
+
+TEST_CASE("a flow with long work doesn't starve the rest of its group") {
+  FairQueue<char> queue({.slots = 5, .group_separator = ':'});
+  for (const char* name : {"g:hog", "g:hog", "g:hog", "g:hog", "other"}) REQUIRE(queue.try_acquire(name));
+  for (int i = 0; i < 9; ++i) queue.push("other", 'o');
+  queue.push("g:hog", 'h');
+  queue.push("g:victim", 'v');
+  queue.release("other");
+  CHECK(queue.pop() == 'v');
 }
 
 TEST_CASE("a flow that returns a slot goes behind one that has arrived meanwhile") {

@@ -90,6 +90,42 @@ TEST_CASE("a job of another queue gets the next slot for jobs, ahead of a backlo
   CHECK(slots.pop() == 'c');
 }
 
+TEST_CASE("an overdue job gets a slot although long jobs of other queues have used up the share of jobs") {
+  forward::SlotPolicy<char> slots(8);
+  for (const char* queue : {"a", "b"}) REQUIRE(slots.try_acquire(job, queue));
+  for (int i = 0; i < 9; ++i)
+    if (!slots.try_acquire(event, "message:flood")) (void)slots.push(event, 'e', "message:flood");
+  (void)slots.push(job, 'c', "code");
+  slots.release(event, "message:flood");
+  REQUIRE(slots.pop() == 'e');
+  slots.admit_overdue(job);
+  slots.release(event, "message:flood");
+  CHECK(slots.pop() == 'c');
+}
+
+TEST_CASE("a client's slow events of one kind don't keep out those of other clients") {
+  forward::SlotPolicy<char> slots(8);
+  for (const char* flow : {"message:1", "open:1"})
+    for (int i = 0; i < 3; ++i) REQUIRE(slots.try_acquire(event, flow));
+  (void)slots.push(event, 'o', "open:1");
+  (void)slots.push(event, 'v', "message:2");
+  slots.release(event, "open:1");
+  CHECK(slots.pop() == 'v');
+}
+
+TEST_CASE("a job of another queue doesn't wait until all the calls of a backlog have run") {
+  forward::SlotPolicy<char> slots(8);
+  for (int i = 0; i < 6; ++i) REQUIRE(slots.try_acquire(job, "export"));
+  REQUIRE(slots.try_acquire(call, "0"));
+  for (const char* caller : {"1", "2", "3", "4", "5"}) (void)slots.push(call, 'c', caller);
+  (void)slots.push(job, 'v', "code");
+  slots.release(call, "0");
+  slots.release(job, "export");
+  std::string started;
+  while (const auto next = slots.pop()) started += *next;
+  CHECK((started == "cv" || started == "vc"));
+}
+
 TEST_CASE("the calls of jobs leave the last slot to a request or to a call of their own") {
   Slots slots(8);
   slots.start(job, 6);
@@ -126,7 +162,7 @@ TEST_CASE("an overdue request may take the slot that is kept for calls") {
   slots.start(request, 1);
   slots.add(request, 2);
   REQUIRE_FALSE(slots.pop());
-  slots.admit_overdue_request();
+  slots.admit_overdue(request);
   CHECK(slots.pop() == request);
   slots.release(request);
   CHECK_FALSE(slots.pop());
