@@ -36,7 +36,8 @@ listen:
   # needs listen.tls.cert.
   # [ADDRESS, ...]. Default [127.0.0.1:7600]: only apps and operators on this host can connect.
   api: [127.0.0.1:7600]
-  # Address that other members connect to for gossip and forwarded requests.
+  # Address that other members connect to for gossip and forwarded requests. With PostgreSQL, a
+  # cluster key (or certificates) and no join.seeds, the default is 0.0.0.0:7601.
   # ADDRESS. Default 127.0.0.1:7601: loopback is safe without a cluster key. To span several hosts,
   # set an address that the other hosts can reach.
   peer: 127.0.0.1:7601
@@ -76,8 +77,10 @@ advertise: ""
 join:
   # Members to contact when joining the cluster. Each seed is host:port, dns://name:port (every
   # address of that name), srv://name or file:path (one address per line). A member skips its own
-  # address, so all members can share one list.
-  # [SEED, ...]. Default []: the first member of a cluster has nobody to join.
+  # address, so all members can share one list. Without seeds, a member finds the others in
+  # state.store.
+  # [SEED, ...]. Default []: members that share a store don't need seeds, and the first member of a
+  # cluster has nobody to join.
   seeds: []
   # How often the DNS names in join.seeds are resolved again. Lookups are more frequent for the
   # first few minutes after startup.
@@ -86,7 +89,8 @@ join:
   refresh: 30s
   # Serve requests even if no seed has responded. Without this, the member isn't ready until it
   # reaches a seed. The exception is a member that is itself listed in join.seeds, which starts a
-  # new cluster after 5s.
+  # new cluster after 5s. Without seeds, this lets the member serve although it cannot reach the
+  # members in the store.
   # true|false. Default false: otherwise a member with the wrong seed or cluster key would claim
   # every key.
   alone: false

@@ -5,7 +5,9 @@
 #   curl -X POST localhost:8080/cart -H 'Ringside-Key: user:42'
 #   docker compose -f config/compose/postgres.yaml exec app ringside state check 'postgres://shop@db/shop?passfile=/run/keys/passfile'
 
+# The members find each other in the database, so they need no seeds.
 x-settings: &settings
+  RINGSIDE_STATE_STORE: postgres://shop@db/shop?passfile=/run/keys/passfile
   RINGSIDE_CLUSTER_KEY_FILE: /run/keys/ring_key
 
 x-ring: &ring
@@ -44,7 +46,7 @@ services:
     <<: *ring
     image: ringside
     build: {context: ../..}
-    command: agent --name gateway --join dns://app:7601 --listen-ingress 0.0.0.0:8080 --listen-peer 0.0.0.0:7601
+    command: agent --name gateway --listen-ingress 0.0.0.0:8080
     environment: *settings
     volumes: ["keys:/run/keys:ro"]
     ports: ["127.0.0.1:8080:8080"]
@@ -54,10 +56,8 @@ services:
     <<: *ring
     image: ringside-demo
     build: {context: ../.., target: demo}
-    command: run --join dns://app:7601 --join dns://gateway:7601 --listen-peer 0.0.0.0:7601 -- python3 /demo/app.py
-    environment:
-      <<: *settings
-      RINGSIDE_STATE_STORE: postgres://shop@db/shop?passfile=/run/keys/passfile
+    command: run -- python3 /demo/app.py
+    environment: *settings
     volumes: ["keys:/run/keys:ro"]
     tmpfs: [/tmp]
     depends_on: {db: {condition: service_healthy}}

@@ -242,10 +242,10 @@ config::Loaded load_settings(const Terminal& terminal, std::span<const std::stri
 void validate(const Context& cli) {
   if (cli.rest.empty()) throw Stop(usage, "missing argument; usage: ringside validate -c FILE");
   const config::Config settings = load_settings(cli, cli.rest).config;
-  // Routes without a listener are only an error for a standalone member. A member with seeds may get its
+  // Routes without a listener are only an error for a standalone member. A member with seeds or a database may get its
   // requests through a gateway, so it gets a note instead.
   if (const std::string fault = config::routes_without_listener(settings);
-      !fault.empty() && settings.join.seeds.empty())
+      !fault.empty() && settings.join.seeds.empty() && !config::has_database(settings))
     throw Stop(usage, fault + ", which must then be reachable through join.seeds");
   const auto found = configuration_warnings(settings);
   print(cli, Json{{"valid", true}, {"notes", found}}.dump(), "", [&] {

@@ -202,7 +202,7 @@ void run_with_app(const Context& cli) {
   auto slot = run::Slot::take(cli.environment, group);
   std::string data_dir;
   if (!slot) {
-    if (!run::is_set(loaded, "join.seeds"))
+    if (run::is_local_cluster(loaded))
       cli.err << "ringside: cannot discover other instances on this machine: " << slot.error() << "\n";
   } else if (!run::is_set(loaded, "node.data_dir")) {
     const auto folder = run::state_folder(cli.environment, group, slot->number());
@@ -211,8 +211,8 @@ void run_with_app(const Context& cli) {
     else
       cli.err << "ringside: cannot save data for the next start: " << folder.error() << "\n";
   }
-  // The other instances on this machine are the seeds, unless the user has set some.
-  run::Slot* const seed_slot = slot && !run::is_set(loaded, "join.seeds") ? &*slot : nullptr;
+  // The other instances on this machine are the seeds, unless the user has set seeds or a database.
+  run::Slot* const seed_slot = slot && run::is_local_cluster(loaded) ? &*slot : nullptr;
   const auto is_free = [&](std::uint16_t port) {
     return run::port_is_free(port) && (!slot || slot->reserve(port));
   };

@@ -88,6 +88,16 @@ std::vector<std::string> secret_files(const Config& config) {
   return all;
 }
 
+bool has_database(const Config& config) {
+  return config.state.store.starts_with("postgres");
+}
+
+bool authenticates_peers(const Config& config) {
+  const auto& security = config.security;
+  return security.tls.mode == TlsMode::certs ||
+         (security.tls.mode == TlsMode::automatic && !security.cluster_key_file.empty());
+}
+
 std::string routes_without_listener(const Config& config) {
   if (config.routes.empty() || !config.listen.ingress.empty()) return {};
   return "routes apply only to requests on listen.ingress, which is not set; set it (for example, "

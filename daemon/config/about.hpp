@@ -32,4 +32,9 @@ namespace ringside::config {
 // routes that keep a key or session on one member (`pin`, `learn` and `session`).
 [[nodiscard]] std::string routes_without_listener(const Config&);
 
+// Whether state.store is a database server, which members on several hosts can share.
+[[nodiscard]] bool has_database(const Config&);
+// Whether members prove their identity to each other, with a cluster key or with certificates.
+[[nodiscard]] bool authenticates_peers(const Config&);
+
 }  // namespace ringside::config

@@ -129,9 +129,7 @@ class ConflictFinder {
       check("listen.tchannel", listen_address, "encryption or token", "listen on 127.0.0.1");
     for (const auto& listen_address : adapter_addresses(config_))
       check(adapter_option, listen_address, "a token", "listen on 127.0.0.1");
-    const bool is_protected = security.tls.mode == TlsMode::certs ||
-                              (security.tls.mode == TlsMode::automatic && !security.cluster_key_file.empty());
-    if (!is_protected)
+    if (!authenticates_peers(config_))
       check("listen.peer", config_.listen.peer, "a cluster key",
             "ringside keygen > ring_key && chmod 600 ring_key, then --cluster-key-file ring_key on all "
             "members");
@@ -141,8 +139,7 @@ class ConflictFinder {
     if (!adapter_addresses(config_).empty() && config_.state.store.empty())
       report_problem(adapter_option, "actors keep their state in state.store, which is not set",
                      "set state.store to file, or to a database for several machines");
-    if (!config_.state.password_file.empty() && !config_.state.store.starts_with("postgres") &&
-        !has_failed("state.store"))
+    if (!config_.state.password_file.empty() && !has_database(config_) && !has_failed("state.store"))
       report_problem("state.password_file", "state.store is not in PostgreSQL, so it needs no password",
                      "remove the option, or set state.store to postgres://USER@HOST/DATABASE");
     if (config_.app.protocol == AppProtocol::http1) return;

@@ -11,6 +11,7 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/base/stable_sort.hpp"
+#include "daemon/config/about.hpp"
 #include "daemon/config/show.hpp"
 #include "daemon/config/sources.hpp"
 
@@ -104,6 +105,11 @@ Result<Loaded, std::vector<Problem>> load(std::span<const std::string> arguments
     config.drain.notice = limits::ingress_notice;
   if (!config.ingress.hosts.empty() && loader.loaded.origin_of("app.origin").source == Source::built_in)
     config.app.origin = origin_from_hosts(config.ingress.hosts);
+  // Members that find each other in a database may be on any host, and the key keeps everyone else out.
+  if (has_database(config) && config.join.seeds.empty() && authenticates_peers(config) &&
+      config.security.tls.plain == PlainPeers::refuse &&
+      loader.loaded.origin_of("listen.peer").source == Source::built_in)
+    config.listen.peer.replace(0, config.listen.peer.find(':'), "0.0.0.0");
   return std::move(loader.loaded);
 }
 

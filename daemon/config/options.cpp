@@ -62,7 +62,8 @@ const auto option_table = std::to_array<Option>({
      .syntax = {"ADDRESS", check_listen_http},
      .per_member = true},
     {.path = RINGSIDE_OPTION(listen.peer),
-     .help = "Address that other members connect to for gossip and forwarded requests.",
+     .help = "Address that other members connect to for gossip and forwarded requests. With PostgreSQL, a "
+             "cluster key (or certificates) and no join.seeds, the default is 0.0.0.0:7601.",
      .reason = "loopback is safe without a cluster key. To span several hosts, set an address that the other "
                "hosts can reach.",
      .syntax = {"ADDRESS", check_listen_peer},
@@ -112,8 +113,10 @@ const auto option_table = std::to_array<Option>({
     {.path = RINGSIDE_OPTION(join.seeds),
      .help = "Members to contact when joining the cluster. Each seed is host:port, dns://name:port (every "
              "address of that name), srv://name or file:path (one address per line). A member skips its own "
-             "address, so all members can share one list.",
-     .reason = "the first member of a cluster has nobody to join.",
+             "address, so all members can share one list. Without seeds, a member finds the others in "
+             "state.store.",
+     .reason =
+         "members that share a store don't need seeds, and the first member of a cluster has nobody to join.",
      .syntax = {"SEED", check_seed},
      .alias = {"join"},
      .per_member = true},
@@ -125,7 +128,8 @@ const auto option_table = std::to_array<Option>({
     {.path = RINGSIDE_OPTION(join.alone),
      .help = "Serve requests even if no seed has responded. Without this, the member isn't ready until it "
              "reaches a seed. The exception is a member that is itself listed in join.seeds, which starts a "
-             "new cluster after 5s.",
+             "new cluster after 5s. Without seeds, this lets the member serve although it cannot reach the "
+             "members in the store.",
      .reason = "otherwise a member with the wrong seed or cluster key would claim every key."},
     {.path = RINGSIDE_OPTION(join.min_members),
      .help = "Number of members that this one must know about before it serves requests. Members without an "

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/config/about.hpp"
 #include "daemon/control/control_plane.hpp"
 #include "daemon/control/peer_calls.hpp"
 #include "daemon/key_service/key_service.hpp"
@@ -42,8 +43,11 @@ void ArbiterDriver::start() {
   if (!is_active_) return;
   verdict_.awaits_lease = true;
   keys::KeyService& service = plane_.workers_.key_service();
-  service.member_lease.open(std::to_string(service.process),
-                            [this] { plane_.post([this] { carry_out_decisions(); }); });
+  const std::string id = std::to_string(service.process);
+  std::optional<ownership::Admission> admission;
+  if (plane_.store_seeds_) admission.emplace(id, !config::has_database(plane_.config));
+  service.member_lease.open(
+      id, [this] { plane_.post([this] { carry_out_decisions(); }); }, std::move(admission));
   timer_.after(limits::store_check);
 }
 
@@ -82,7 +86,7 @@ void ArbiterDriver::on_view() {
   next.self.is_settled = gossip_view_.self.is_settled && !have_keys_moved;
   next.self.role = role_in(view, next.self.is_settled);
   gossip_view_ = std::move(next);
-  with_arbiter([this](ownership::LeaseArbiter& arbiter) { arbiter.on_gossip(Clock::now(), gossip_view_); });
+  plane_.workers_.key_service().member_lease.on_gossip(Clock::now(), gossip_view_);
   plane_.post(
       [this] { carry_out_decisions(); });  // posted, because carry_out_decisions() may publish another view
 }
@@ -121,6 +125,7 @@ void ArbiterDriver::tick() {
     should_ask_peers = arbiter.asks_peers(Clock::now());
   });
   if (should_ask_peers) ask_peers_about_store();
+  if (plane_.store_seeds_) plane_.store_seeds_->retry();
   // Gossip backs off in its search for the other side of a partition, but this member serves nothing until
   // that side is found, so try on every tick.
   if (const api::MemberView* winner = api::find_member(*plane_.view, verdict_.outvoted_by))
@@ -130,14 +135,18 @@ void ArbiterDriver::tick() {
 void ArbiterDriver::carry_out_decisions() {
   std::vector<std::string> probes, accused;
   ownership::LeaseArbiter::Verdict verdict;
+  ownership::AddressBook unheard;
   with_arbiter([&](ownership::LeaseArbiter& arbiter) {
     probes = arbiter.take_probes();
     accused = arbiter.take_accused();
+    unheard = arbiter.unheard_members();
     verdict = arbiter.verdict(Clock::now());
     plane_.all_metrics.state.cache_trusted.set(Clock::now() < arbiter.permit().trusts_until ? 1 : 0);
   });
   for (const std::string& address : probes) probe_for_death(address);
   for (const std::string& address : accused) plane_.step(&swim::Node::accuse, address);
+  if (is_active_ && plane_.store_seeds_)
+    plane_.store_seeds_->update(plane_.workers_.key_service().member_lease.admission(), std::move(unheard));
   if (verdict != verdict_) apply_verdict(std::move(verdict));
 }
 

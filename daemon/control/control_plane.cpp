@@ -109,6 +109,7 @@ void ControlPlane::create_components() {
 
 void ControlPlane::start() {
   create_components();
+  if (!config.state.store.empty() && config.join.seeds.empty()) store_seeds_.emplace(*this);
   arbiter_.start();
   workers_.key_service().on_release([this] { post([this] { handover_driver_.on_release(); }); });
   if (!may_own_keys())
@@ -125,7 +126,7 @@ void ControlPlane::start() {
   app->start();
   address_keeper->start();
   if (!config.advertise.empty()) check_own_address();  // only a configured address can be another host's
-  seeds->start();
+  if (!store_seeds_) seeds->start();  // the store's addresses are newer than the remembered ones
   first_member_at = Clock::now() + limits::first_member_time;
   first_member_timer_.at(first_member_at);
   if (config.join.timeout != Millis::zero()) start_join_timeout();
@@ -169,6 +170,9 @@ void ControlPlane::carry_out(swim::Outbox& outbox) {
     // cluster reject the join.
     if (call.is_from_join && !seeds->names(call.to))
       call.addressee = members_keeper->remembered_name(call.to);
+    // The same goes for an address from the store.
+    if (store_seeds_ && std::holds_alternative<ringpop::Join>(call.body))
+      if (std::string name = store_seeds_->name_at(call.to); !name.empty()) call.addressee = std::move(name);
     transport->send(std::move(call));
   }
   for (auto& reply : outbox.replies) transport->reply(std::move(reply));
@@ -205,7 +209,9 @@ void ControlPlane::log_join_failure(const swim::JoinRound& round) {
 void ControlPlane::on_notice(const swim::Notice& notice) {
   obs::log_notice(notice, metrics);
   arbiter_.on_notice(notice);
-  if (const auto* round = std::get_if<swim::JoinRound>(&notice)) log_join_failure(*round);
+  if (store_seeds_) store_seeds_->on_notice(notice);
+  if (const auto* round = std::get_if<swim::JoinRound>(&notice); round != nullptr && !store_seeds_)
+    log_join_failure(*round);
   if (std::holds_alternative<swim::RingInputChanged>(notice)) view_maker.on_ring_input_changed();
   if (std::holds_alternative<swim::HealDue>(notice)) heal_with_seeds(nullptr);
   if (const auto* refuted = std::get_if<swim::Refuted>(&notice); refuted != nullptr) {
@@ -317,6 +323,7 @@ PhaseInput ControlPlane::join_status() const {
   PhaseInput input;
   input.address_taken_by = address_taken_by;
   input.seeds_looked_up = seeds && seeds->looked_up();
+  if (store_seeds_) input.store_obstacle = store_seeds_->obstacle();
   if (!config.state.store.empty() && store.id.empty())
     input.store_trouble = store.trouble.empty() ? "it is being opened" : store.trouble;
   if (!seeds || config.join.seeds.empty()) return input;

@@ -23,6 +23,7 @@
 #include "daemon/control/arbiter_driver.hpp"
 #include "daemon/control/control_plane_state.hpp"
 #include "daemon/control/handover_driver.hpp"
+#include "daemon/control/membership/store_seeds.hpp"
 #include "daemon/control/pin_directory.hpp"
 #include "daemon/control/ringpop/ringpop_tools.hpp"
 #include "daemon/ownership/handover.hpp"
@@ -150,6 +151,7 @@ class ControlPlane final : api::Admin, ControlState {
   friend class HandoverDriver;
   friend class RingpopTools;
   friend class ArbiterDriver;
+  friend class StoreSeeds;
 
   // Passes one input to the core (swim::Node) and executes the core's outputs. `input` is a function of
   // swim::Node that takes the time, `arguments` and an outbox.
@@ -286,7 +288,8 @@ class ControlPlane final : api::Admin, ControlState {
   HandoverDriver handover_driver_{*this, timers};
   PinDirectory directory_{*this, timers};
   ArbiterDriver arbiter_{*this, timers};
-  bool may_have_turns_ = false;  // this node has an app, or its former app is still running turns
+  std::optional<StoreSeeds> store_seeds_;  // set if there is a store, but no join.seeds
+  bool may_have_turns_ = false;            // this node has an app, or its former app is still running turns
   net::Timer swim_timer_{timers, [this] { step(&swim::Node::on_deadline); }};
   net::Timer join_timer_{timers, [this] { on_join_timeout(); }};
   net::Timer first_member_timer_{timers, [this] { publish(); }};

@@ -120,9 +120,11 @@ PhaseOutput decide_phase(const PhaseInput& input) {
   if (!input.outvoted_by.empty()) return {api::Phase::joining, outvoted_text(input.outvoted_by)};
   if (input.was_ready) return {api::Phase::ready, ""};
   const std::string seeds = std::to_string(input.seeds) + " configured seeds (join.seeds)";
-  if (!input.seeds_looked_up)
+  if (input.store_obstacle && !input.store_obstacle->empty() && input.store_trouble.empty())
+    return {api::Phase::joining, *input.store_obstacle};
+  if (!input.store_obstacle && !input.seeds_looked_up)
     return {api::Phase::joining, "the " + seeds + " are being looked up; try again in a moment"};
-  if (!input.round_done)
+  if (!input.store_obstacle && !input.round_done)
     return {api::Phase::joining,
             "the first attempt to contact the " + seeds + " has not finished; try again in a moment"};
   if (input.seeds > 0 && !input.joined && !input.may_be_alone)

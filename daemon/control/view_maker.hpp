@@ -42,7 +42,9 @@ struct PhaseInput {
   std::size_t known = 0;          // members that are not faulty, including this node
   int min_members = 1;
   std::string store_trouble{};  // why the state store has not been reached yet; empty: no error
-  std::string outvoted_by{};    // a member on the winning side of a partition that this node lost, or ""
+  // Set if the member finds the others through the store: why it may not serve yet, or "" if it may.
+  std::optional<std::string> store_obstacle{};
+  std::string outvoted_by{};  // a member on the winning side of a partition that this node lost, or ""
 };
 struct PhaseOutput {
   api::Phase phase = api::Phase::joining;

@@ -3,6 +3,7 @@
 #include "daemon/key_service/member_lease.hpp"
 
 #include <algorithm>
+#include <array>
 
 #include "daemon/base/limits.hpp"
 #include "daemon/obs/log.hpp"
@@ -23,16 +24,19 @@ store::Answer<ownership::Renewal> run_round(store::Store& store, const ownership
     rows = std::move(*found);
   }
   for (const ownership::Presence& row : round.removes)
-    if (std::ranges::count(rows, row.id, &ownership::Presence::id) == 0)
+    if (row.application == ownership::Application::none &&
+        std::ranges::count(rows, row.id, &ownership::Presence::id) == 0)
       obs::log(obs::Level::info, "lease_ended", {{"member", row.name}, {"address", row.address}});
   return renewal;
 }
 
 }  // namespace
 
-void MemberLease::open(std::string id, std::function<void()> on_rows_read) {
+void MemberLease::open(std::string id, std::function<void()> on_rows_read,
+                       std::optional<ownership::Admission> admission) {
   const std::lock_guard lock(mutex_);
   arbiter_.emplace(std::move(id));
+  if (admission) admission_.emplace(std::move(*admission));
   on_rows_read_ = std::move(on_rows_read);
   is_open_ = true;
   publish_permit();
@@ -59,24 +63,38 @@ void MemberLease::use(const std::function<void(ownership::LeaseArbiter&)>& use) 
   if (is_sooner && on_earlier_round_) on_earlier_round_();
 }
 
+void MemberLease::on_gossip(Instant now, const ownership::GossipView& gossip_view) {
+  use([&](ownership::LeaseArbiter& arbiter) {
+    arbiter.on_gossip(now, gossip_view);
+    if (admission_) admission_->on_gossip(gossip_view);
+  });
+}
+
+ownership::Admission::Verdict MemberLease::admission() {
+  const std::lock_guard lock(mutex_);
+  return admission_->verdict();
+}
+
 // epoch_ is written before trusts_until_, and cache_epoch() reads them in the opposite order. So a worker
 // never trusts rows from an earlier epoch.
 void MemberLease::publish_permit() {
   permit_ = arbiter_->permit();
   epoch_ = permit_.epoch;
   trusts_until_ = permit_.trusts_until;
-  next_round_ = arbiter_->next_round();
+  next_round_ = std::min(arbiter_->next_round(), admission_ ? admission_->next_round() : never);
   changed_.notify_all();
 }
 
 std::optional<store::Failure> MemberLease::renew(store::Store& store) {
   if (Clock::now() < next_round() || is_in_round_.exchange(true)) return std::nullopt;
   std::unique_lock lock(mutex_);
-  const ownership::LeaseArbiter::Round round = arbiter_->begin_round(Clock::now());
+  const bool is_applicant = admission_ && admission_->next_round() != never;
+  const auto round =
+      is_applicant ? admission_->begin_round(Clock::now()) : arbiter_->begin_round(Clock::now());
   lock.unlock();
   std::vector<ownership::Presence> rows;
   const auto renewal = run_round(store, round, rows);
-  if (renewal && *renewal == ownership::Renewal::removed)
+  if (!is_applicant && renewal && *renewal == ownership::Renewal::removed)
     obs::log(obs::Level::warn, "lease_lost",
              {{"cause",
                "another member declared this one dead, for example after a pause or a lost connection to the "
@@ -84,7 +102,11 @@ std::optional<store::Failure> MemberLease::renew(store::Store& store) {
               {"meaning", "state changes on this member are delayed for a few seconds"}});
 
   lock.lock();
-  if (renewal)
+  if (is_applicant && renewal)
+    admission_->end_round(Clock::now(), round, *renewal, rows);
+  else if (is_applicant)
+    admission_->on_failure();
+  else if (renewal)
     arbiter_->end_round(Clock::now(), round, *renewal, rows);
   else
     arbiter_->on_failure(false);
@@ -98,6 +120,7 @@ void MemberLease::on_store_down() {
   const std::lock_guard lock(mutex_);
   if (!arbiter_) return;
   arbiter_->on_failure(true);
+  if (admission_) admission_->on_failure();
   publish_permit();
 }
 
@@ -105,10 +128,12 @@ void MemberLease::on_store_down() {
 // it.
 void MemberLease::resign(store::Store& store) {
   std::unique_lock lock(mutex_);
-  const auto row = arbiter_ && !arbiter_->is_failing() ? arbiter_->own_row() : std::nullopt;
+  if (!arbiter_ || (arbiter_->is_failing() && arbiter_->own_row())) return;
+  const std::array rows{arbiter_->own_row(), admission_ ? admission_->own_row() : std::nullopt};
   lock.unlock();
-  if (const auto removed = row ? store.remove_member(*row) : store::Answer<void>(); !removed)
-    obs::log(obs::Level::info, "lease_left_behind", {{"cause", removed.error().text}});
+  for (const auto& row : rows)
+    if (const auto removed = row ? store.remove_member(*row) : store::Answer<void>(); !removed)
+      obs::log(obs::Level::info, "lease_left_behind", {{"cause", removed.error().text}});
 }
 
 bool MemberLease::may_confirm(ServerId server) const {

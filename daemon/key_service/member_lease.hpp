@@ -14,6 +14,7 @@
 #include <mutex>
 
 #include "daemon/keys/servers.hpp"
+#include "daemon/ownership/admission.hpp"
 #include "daemon/ownership/lease_arbiter.hpp"
 #include "daemon/ring/slice.hpp"
 
@@ -29,11 +30,14 @@ class MemberLease {
   // --- the control thread
 
   // `on_rows_read` is called on any thread after a round that read the other members' rows. It must not call
-  // this object.
-  void open(std::string id, std::function<void()> on_rows_read);
+  // this object. If there is an `admission`, its rounds run until the member has joined.
+  void open(std::string id, std::function<void()> on_rows_read,
+            std::optional<ownership::Admission> admission = {});
   void mute();  // stops further calls of `on_rows_read`
   // Calls the function with the arbiter, under the lock.
   void use(const std::function<void(ownership::LeaseArbiter&)>&);
+  void on_gossip(Instant now, const ownership::GossipView&);  // tells the arbiter and the admission
+  [[nodiscard]] ownership::Admission::Verdict admission();    // requires that open() was given one
 
   // --- workers
 
@@ -81,6 +85,7 @@ class MemberLease {
   std::mutex mutex_;  // guards the rest
   std::condition_variable changed_;
   std::optional<ownership::LeaseArbiter> arbiter_;
+  std::optional<ownership::Admission> admission_;
   ownership::LeaseArbiter::Permit permit_;
   std::function<void()> on_rows_read_;
   bool is_open_ = false;

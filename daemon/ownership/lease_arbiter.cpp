@@ -112,6 +112,15 @@ std::vector<std::string> LeaseArbiter::take_accused() {
   return std::exchange(accused_addresses_, {});
 }
 
+AddressBook LeaseArbiter::unheard_members() const {
+  AddressBook found;
+  for (const auto& [id, each] : watched_rows_)
+    if (each.is_alive_unheard && !each.has_lease_expired && each.row.application == Application::none &&
+        each.row.cluster == gossip_view_.self.cluster && status_of(each.row) == GossipView::Status::absent)
+      found[each.row.address] = each.row.name;
+  return found;
+}
+
 bool LeaseArbiter::asks_peers(Instant now) const {
   return gossip_view_.has_joined && is_failing() && now >= renewed_at_ + limits::store_lost_time;
 }

@@ -26,6 +26,8 @@
 
 namespace ringside::ownership {
 
+using AddressBook = std::map<std::string, std::string>;  // address -> the name of the member there
+
 // The state of the cluster according to gossip.
 struct GossipView {
   enum class Status : std::uint8_t {
@@ -95,6 +97,8 @@ class LeaseArbiter {
   // Returns suspected members that the store confirms to be lost. Their suspicion needs no confirmation from
   // other members.
   [[nodiscard]] std::vector<std::string> take_accused();
+  // The members of this cluster that keep renewing their leases although gossip has given up on them.
+  [[nodiscard]] AddressBook unheard_members() const;
   [[nodiscard]] bool asks_peers(Instant now) const;  // whether to ask peers if the store works for them
   [[nodiscard]] bool vouches(Instant now) const;     // the store has worked for this member for a while
 

@@ -24,6 +24,14 @@ struct MemberRecord {
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };
 
+// The state of a member that has no seeds and isn't serving yet (admission.hpp).
+enum class Application : std::uint8_t {
+  none,    // the row is a member's lease
+  waits,   // another member or applicant has precedence
+  claims,  // it will start to serve unless it finds a conflicting row
+  admitted,
+};
+
 // The complete row, including the state of the lease.
 struct Presence : MemberRecord {
   std::string id{};       // identifies the process
@@ -33,6 +41,8 @@ struct Presence : MemberRecord {
   // side.
   std::uint32_t ring_size = 0;  // how many members of its ring use the store, and so should have a row
   bool is_alone = false;        // the member can't reach any other member
+  // In an applicant's row, `ring_size` is the number of members that it reaches, including itself.
+  Application application = Application::none;
 
   friend bool operator==(const Presence&, const Presence&) = default;
 };

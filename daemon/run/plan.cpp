@@ -7,6 +7,7 @@
 
 #include "daemon/base/address.hpp"
 #include "daemon/base/limits.hpp"
+#include "daemon/config/about.hpp"
 
 namespace ringside::run {
 namespace {
@@ -43,7 +44,8 @@ Result<Address, std::string> plan_listener(const PlanInput& input, const Ports& 
   if (!is_set(input.loaded, "listen." + name)) {
     const Address address{"127.0.0.1", plan.choose_port(ports, first_port + 2 * (input.slot - 1) + offset),
                           ""};
-    plan.add_flag("--listen-" + name, address.to_string());
+    // The default host depends on other options.
+    plan.add_flag("--listen-" + name, text.substr(0, text.rfind(':') + 1) + std::to_string(address.port));
     return address;
   }
   auto address = parse_http_address(text);
@@ -58,6 +60,10 @@ Result<Address, std::string> plan_listener(const PlanInput& input, const Ports& 
 
 bool is_set(const config::Loaded& loaded, std::string_view path) {
   return loaded.origin_of(path).source != config::Source::built_in;
+}
+
+bool is_local_cluster(const config::Loaded& loaded) {
+  return !is_set(loaded, "join.seeds") && !config::has_database(loaded.config);
 }
 
 // Ports::any may return the same port twice, because the chosen ports are not bound yet. The loop skips
@@ -94,7 +100,7 @@ Result<Plan, std::string> make_plan(const PlanInput& input, const Ports& ports) 
   }
   if (!is_set(input.loaded, "app.id")) plan.add_flag("--app-id", input.app_id);
   if (!input.data_dir.empty()) plan.add_flag("--node-data-dir", input.data_dir);
-  if (!is_set(input.loaded, "join.seeds")) {
+  if (is_local_cluster(input.loaded)) {
     if (!is_set(input.loaded, "cluster")) plan.add_flag("--cluster", input.group);
     if (!input.seeds_file.empty()) {
       plan.add_flag("--join", "file:" + input.seeds_file);

@@ -61,6 +61,8 @@ struct PlanInput {
                                                                         const Plan&);
 
 [[nodiscard]] bool is_set(const config::Loaded&, std::string_view path);  // whether the user set the option
+// Whether the cluster consists of the instances on this machine, as neither seeds nor a database lead to others.
+[[nodiscard]] bool is_local_cluster(const config::Loaded&);
 
 // Makes a valid member name or app-id of at most `most` characters. Invalid characters become '-'.
 [[nodiscard]] std::string as_name(std::string_view text, std::size_t most);

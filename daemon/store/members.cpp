@@ -5,12 +5,15 @@
 namespace ringside::store {
 namespace {
 
-// Versions 1.x cannot add columns (decisions/0100), so the `ring` column packs three fields: the ring's
-// checksum in the low 32 bits, then one bit for Presence::is_alone, then Presence::ring_size.
-constexpr int alone_bit = 32, ring_size_bit = 33;
+// Versions 1.x cannot add columns (decisions/0100), so the `ring` column packs four fields: the ring's
+// checksum in the low 32 bits, then one bit for Presence::is_alone, then Presence::ring_size, and two bits
+// for Presence::application.
+constexpr int alone_bit = 32, ring_size_bit = 33, application_bit = 61;
+constexpr std::int64_t ring_size_mask = (std::int64_t{1} << (application_bit - ring_size_bit)) - 1;
 
 std::int64_t ring_column(const ownership::Presence& row) {
-  return row.ring | std::int64_t{row.is_alone} << alone_bit | std::int64_t{row.ring_size} << ring_size_bit;
+  return row.ring | std::int64_t{row.is_alone} << alone_bit | std::int64_t{row.ring_size} << ring_size_bit |
+         static_cast<std::int64_t>(row.application) << application_bit;
 }
 
 }  // namespace
@@ -55,20 +58,22 @@ Answer<void> SqlStore::remove_member(const ownership::Presence& row) {
 
 Answer<std::vector<ownership::Presence>> SqlStore::members() {
   std::vector<ownership::Presence> found;
-  auto done = select(
-      "SELECT cluster, name, address, role, ring, settled, id, beat, doubts FROM ringside_members", {},
-      [&](const ResultRow& row) {
-        const std::int64_t ring = row.number(4);
-        const ownership::MemberRecord member_record{
-            .cluster = key_of(row.text(0)),
-            .name = key_of(row.text(1)),
-            .address = std::string(row.text(2)),
-            .role = static_cast<ownership::MemberRecord::Role>(row.number(3)),
-            .ring = static_cast<std::uint32_t>(ring),
-            .is_settled = row.number(5) != 0};
-        found.push_back({member_record, std::string(row.text(6)), row.number(7), row.number(8) != 0,
-                         static_cast<std::uint32_t>(ring >> ring_size_bit), (ring >> alone_bit & 1) != 0});
-      });
+  auto done =
+      select("SELECT cluster, name, address, role, ring, settled, id, beat, doubts FROM ringside_members", {},
+             [&](const ResultRow& row) {
+               const std::int64_t ring = row.number(4);
+               const ownership::MemberRecord member_record{
+                   .cluster = key_of(row.text(0)),
+                   .name = key_of(row.text(1)),
+                   .address = std::string(row.text(2)),
+                   .role = static_cast<ownership::MemberRecord::Role>(row.number(3)),
+                   .ring = static_cast<std::uint32_t>(ring),
+                   .is_settled = row.number(5) != 0};
+               found.push_back({member_record, std::string(row.text(6)), row.number(7), row.number(8) != 0,
+                                static_cast<std::uint32_t>(ring >> ring_size_bit & ring_size_mask),
+                                (ring >> alone_bit & 1) != 0,
+                                static_cast<ownership::Application>(ring >> application_bit & 3)});
+             });
   if (!done) return std::move(done).error();
   return found;
 }

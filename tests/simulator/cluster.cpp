@@ -120,7 +120,8 @@ void Cluster::run_daemon(Member& member) {
                                    .read_file = [file](const std::string&) { return file; },
                                    .connect_store = std::bind_front(remote_store, std::cref(member.store))};
   for (const Member& seed : members_)
-    surroundings.arguments.insert(surroundings.arguments.end(), {"--join", peer_address(seed.index)});
+    if (!plan_.has_no_seeds)
+      surroundings.arguments.insert(surroundings.arguments.end(), {"--join", peer_address(seed.index)});
   if (plan_.has(Work::backlog))  // no request is shed, so that each one's delay can be checked
     surroundings.arguments.insert(surroundings.arguments.end(),
                                   {"--app-max-concurrency=" + std::to_string(Plan::app_slots),

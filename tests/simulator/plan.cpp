@@ -226,6 +226,8 @@ Plan draw_plan(std::uint64_t seed) {
   // These have a random stream of their own, so the seeds without them run as if they didn't exist.
   set_items_and_steps(plan, Rng(seed).fork().chance(1, 5));
 
+  plan.has_no_seeds = seed % 10 == 9;  // not drawn, so that it leaves the rest of the plan as it is
+
   // Long turns would take the app's slots too, so a backlog only comes with work that is quick.
   plan.work.reset(static_cast<std::size_t>(Work::backlog));
   if (Rng own = Rng(seed).fork().fork(); own.chance(1, 8)) {
@@ -297,6 +299,7 @@ std::string describe(const Plan& plan) {
                      print_measured(plan.store_latency) + ", clocks within " + seconds(plan.clock_error) +
                      " s";
   if (!plan.gateway.empty()) text += ", gateway " + plan.gateway;
+  if (plan.has_no_seeds) text += ", no join.seeds";
   text += plan.has_only_sockets ? "\nwork: turns of rooms" : "\nwork: turns, reads";
   for (std::size_t i = 0; i < kinds_of_work; ++i)
     if (plan.work[i]) text += std::string(", ") + work_names[i];

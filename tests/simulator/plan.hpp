@@ -102,6 +102,7 @@ struct Plan {
   bool is_year = false;           // a daily job runs for a year, in place of the work and the faults
   bool has_only_sockets = false;  // not even the short turns and reads
   std::string gateway{};          // the member that has no app; empty: none
+  bool has_no_seeds = false;      // the members find each other through the store
 
   [[nodiscard]] bool has(Work kind) const { return work[static_cast<std::size_t>(kind)]; }
 };

@@ -49,6 +49,15 @@ std::string value_of(const config::Environment& all, std::string_view name) {
 
 }  // namespace
 
+TEST_CASE("with a database, the instances are not limited to this machine") {
+  const Words database{"--state-store=postgres://db/shop", "--cluster-key-file=key"};
+  const auto plan = Made{.arguments = database, .slot = 2}.plan();
+  REQUIRE(plan.has_value());
+  CHECK(plan->daemon_arguments == Words{database[0], database[1], "--name=my-host-2",
+                                        "--listen-api=127.0.0.1:7602", "--listen-peer=0.0.0.0:7603",
+                                        "--app-port=20000", "--app-id=shop"});
+}
+
 TEST_CASE("name and ports follow from the slot") {
   const auto first = Made{{}}.plan();
   REQUIRE(first.has_value());
