@@ -12,7 +12,12 @@ if(RINGSIDE_DAPR)
 endif()
 add_executable(ringside main.cpp)
 target_link_libraries(ringside PRIVATE ringside_app ringside_tools ringside_warnings)
-if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+# The same program without packed relocations, for scripts/lib/portable_tree. It runs with glibc 2.34.
+add_executable(ringside_portable EXCLUDE_FROM_ALL main.cpp)
+target_link_libraries(ringside_portable PRIVATE ringside_app ringside_tools ringside_warnings)
+target_link_options(ringside_portable PRIVATE -fuse-ld=bfd)
+set_target_properties(ringside_portable PROPERTIES OUTPUT_NAME ringside RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/portable)
+if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT CMAKE_CROSSCOMPILING)
   # Packed relocations spare each process 0.5 MB. mold 1.10 does not mark them as glibc demands, and glibc reads them from version 2.36 on.
   include(CheckCXXSourceRuns)
   set(packed -fuse-ld=bfd -Wl,-z,pack-relative-relocs)

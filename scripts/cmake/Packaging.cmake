@@ -6,6 +6,7 @@ find_program(RINGSIDE_SCDOC scdoc)
 find_program(RINGSIDE_PYTHON python3)
 
 install(TARGETS ringside RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
+install(TARGETS ringside_portable RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT portable EXCLUDE_FROM_ALL)
 install(FILES config/ringside.yaml config/ringpop-go.yaml config/ringpop-node.yaml DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES config/CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
 # The folders keep their places, because the guide links to them.

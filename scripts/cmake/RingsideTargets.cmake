@@ -123,7 +123,9 @@ function(ringside_joined)
     target_compile_options(ringside_joined PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
   endif()
   # The linker keeps the first copy of a template. From the archive it would take the parts that are optimised for size first.
-  target_sources(ringside PRIVATE $<TARGET_OBJECTS:ringside_joined>)
+  foreach(program ringside ringside_portable)
+    target_sources(${program} PRIVATE $<TARGET_OBJECTS:ringside_joined>)
+  endforeach()
 endfunction()
 
 # ringside_test(NAME DIRS unit/swim ... LINK ...): one Catch2 binary of all *_test.cpp below the folders.

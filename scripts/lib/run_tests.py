@@ -161,7 +161,7 @@ def process_steps(options, groups):
         return ["tests", *(f"--ignore={file}" for name in names for file in selection.files_of(name))]
 
     left_out = [name for name in GROUPS if name not in groups]
-    yield build("release", "daemon", ["ringside", "ringside_pages", "cron_times"], CLOCKS)
+    yield build("release", "daemon", ["ringside", "ringside_portable", "ringside_pages", "cron_times"], CLOCKS)
     if not options.sanitized:
         yield pytest("release", without(left_out), "not long and not nightly", FILES_AT_ONCE)
         return

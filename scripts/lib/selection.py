@@ -37,7 +37,7 @@ GROUPS = {
         cluster/streams/test_backups cluster/streams/test_cache cluster/streams/test_faults cluster/streams/test_growth cluster/streams/test_moves
         cluster/streams/test_slow_clients cluster/streams/test_stores cluster/streams/test_vanished_host
         cluster/swim/test_faults cluster/swim/test_hostile_peers cluster/swim/test_replacement cluster/tools/test_dev cluster/worker/test_slow_*
-        interop/test_balancers interop/test_grpc interop/test_linearizable monkey/test_monkey packaging/test_package scenarios/test_*"""),
+        interop/test_balancers interop/test_grpc interop/test_linearizable monkey/test_monkey packaging/test_package packaging/test_host_app scenarios/test_*"""),
     "containers": Group("Dockerfile .dockerignore config/compose/ config/guide/operations/containers.md daemon/run/ daemon/app/cpu_limit "
                         "scripts/bootstrap scripts/lib/image_files tests/packaging/engine", "packaging/test_engine", heavy=True),
     "kubernetes": Group("config/kubernetes/ config/guide/operations/kubernetes scripts/lib/kubernetes_node scripts/lib/image_files tests/kubernetes/",

@@ -89,7 +89,7 @@ class ExampleApp(ClusterTest):
 
     def node_command(self, file):
         """Returns a command that runs the file where it can require the library."""
-        (self.folder / "ringside").symlink_to(CLIENTS / "javascript")
+        (self.folder / "ringside-sdk").symlink_to(CLIENTS / "javascript")
         return f"NODE_PATH={self.folder} node '{file}'"
 
     def launch(self, *hosts):

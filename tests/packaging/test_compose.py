@@ -14,7 +14,7 @@ pytestmark = pytest.mark.release_only
 FOLDER = CONFIG / "compose"
 FILES = sorted(FOLDER.glob("*.yaml"))
 KEYS = {"image", "build", "command", "entrypoint", "environment", "ports", "volumes", "networks", "network_mode", "depends_on",
-        "restart", "stop_grace_period", "read_only", "cap_drop", "user", "hostname", "healthcheck", "init", "tmpfs"}
+        "restart", "stop_grace_period", "read_only", "cap_drop", "user", "hostname", "healthcheck", "init", "tmpfs", "extra_hosts"}
 
 
 def load(file):
@@ -108,7 +108,7 @@ class ComposeFiles(unittest.TestCase):
                     if flag == "--join" and value.startswith("dns://"):
                         self.assertIn(urlsplit(value).hostname, whole["services"])
                     if flag == "--app-address":
-                        self.assertIn(value.split(":")[0], whole["services"])
+                        self.assertIn(value.split(":")[0], [*whole["services"], *(host.split(":")[0] for host in service.get("extra_hosts", []))])
                     if flag == "--name" and "--listen-api" in flags:
                         self.assertEqual(value, name)
                 address = service.get("environment", {}).get("RINGSIDE_ADDR", "")

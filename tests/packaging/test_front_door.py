@@ -128,8 +128,8 @@ class Install(FrontDoorTest):
     def test_on_another_linux_it_installs_what_the_container_has_built(self):
         self.system("fedora", "42")
         self.stand_in("docker", DOCKER)
-        self.stand_in("getconf", "echo glibc 2.34")
-        self.assert_one_line(self.script("install", "--prefix", "p"), "needs glibc 2.36 or later, and this system has glibc 2.34")
+        self.stand_in("getconf", "echo glibc 2.33")
+        self.assert_one_line(self.script("install", "--prefix", "p"), "needs glibc 2.34 or later, and this system has glibc 2.33")
         self.stand_in("getconf", "echo glibc 2.41")
         self.assertEqual(self.script("install", "--prefix", "p", AS_CONTAINER="exit 1")[0], 2)  # of tar, which gets no archive
         self.assertFalse((self.folder / "p").exists())

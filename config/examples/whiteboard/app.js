@@ -8,7 +8,7 @@
 const {readFileSync} = require("node:fs");
 const {createServer} = require("node:http");
 const {json} = require("node:stream/consumers");
-const {listener} = require("ringside"); // R
+const {listener} = require("ringside-sdk"); // R
 
 const PAGE = readFileSync(`${__dirname}/page.html`);
 const SHAPES_PER_MESSAGE = 500; // a socket message is limited to 1 MiB, but a board isn't

@@ -6,7 +6,7 @@ import http from "node:http";
 import {text} from "node:stream/consumers";
 import test, {after} from "node:test";
 import {setTimeout as sleep} from "node:timers/promises";
-import {RingsideError, TurnAborted, listener, send, setValueCacheBytes} from "ringside";
+import {RingsideError, TurnAborted, listener, send, setValueCacheBytes} from "ringside-sdk";
 import {testItems} from "./items.mjs";
 
 const {PORT, API, INGRESS} = process.env;

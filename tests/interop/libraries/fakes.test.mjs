@@ -1,7 +1,7 @@
 // What a Turn of the library for JavaScript does in an app's unit tests, without a daemon.
 import assert from "node:assert/strict";
 import test from "node:test";
-import {RingsideError, Turn} from "ringside";
+import {RingsideError, Turn} from "ringside-sdk";
 import {testItems} from "./items.mjs";
 
 testItems((key = "k") => {

@@ -21,7 +21,7 @@ import {RETAINED_304_HEADERS, etag} from "hono/etag";
 import {HTTPException} from "hono/http-exception";
 import {streamSSE} from "hono/streaming";
 import morgan from "morgan";
-import {fetchHandler, listener, middleware} from "ringside";
+import {fetchHandler, listener, middleware} from "ringside-sdk";
 
 const [adapter, place] = process.argv.slice(2), port = Number(process.env.PORT), hostname = "127.0.0.1";
 const PAGE = "<p>hello</p>".repeat(500), TEXT = {"Content-Type": "text/plain"};

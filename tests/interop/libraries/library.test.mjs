@@ -8,7 +8,7 @@ import {text} from "node:stream/consumers";
 import test from "node:test";
 import {setImmediate} from "node:timers/promises";
 import {runInNewContext} from "node:vm";
-import {Turn, fetchHandler, listener} from "ringside";
+import {Turn, fetchHandler, listener} from "ringside-sdk";
 
 test("a misspelt field is refused", () => {
   assert.throws(() => Object.assign(new Turn("k"), {state: 1}), TypeError);

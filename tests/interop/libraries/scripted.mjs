@@ -6,7 +6,7 @@ import {text} from "node:stream/consumers";
 import {serve} from "@hono/node-server";
 import compression from "compression";
 import express from "express";
-import {Turn, TurnAborted, fetchHandler, listener, middleware, send} from "ringside";
+import {Turn, TurnAborted, fetchHandler, listener, middleware, send} from "ringside-sdk";
 
 const camel = ({max_attempts, on_dead, ...rest}) => ({maxAttempts: max_attempts, onDead: on_dead, ...rest});
 const frame = (data) => data?.hex === undefined ? data : Buffer.from(data.hex, "hex");

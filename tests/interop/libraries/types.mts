@@ -1,5 +1,5 @@
 // TypeScript checks this file against the library's types. It isn't run.
-import {RingsideError, Turn} from "ringside";
+import {RingsideError, Turn} from "ringside-sdk";
 
 const turn = new Turn<{count: number}, {text: string}>("k", {count: 0}, {items: {a: {text: ""}}, messageId: "1", steps: {pay: 1}});
 const texts: string[] = (await turn.items.list({prefix: "a", limit: 1, reverse: true})).map(([name, item]) => name + item.text);

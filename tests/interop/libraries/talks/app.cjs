@@ -3,7 +3,7 @@
 "use strict";
 const {createServer} = require("node:http");
 const {text} = require("node:stream/consumers");
-const {listener} = require("ringside");
+const {listener} = require("ringside-sdk");
 
 async function serve(request, response, turn) {
   if (request.url === "/") return response.end(); // the health check
