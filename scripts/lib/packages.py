@@ -45,14 +45,15 @@ def licences(tree, prefix):
 
 def too_new(tree):
     """One line for each file of the tree that wouldn't load on RHEL 9."""
-    files = [*(tree / "bin").iterdir(), *(tree / "lib/ringside").iterdir()]
+    files = [*(tree / "bin").iterdir(), *(tree / "libexec/ringside").iterdir()]
     return [f"{file.name} needs {version}" for file in sorted(files) for version in elf.too_new(file)]
 
 
 def write_tar(archive, files):
     """`files` maps the names in the archive to files or folders."""
     def without_owner(entry):
-        return entry.replace(uid=0, gid=0, uname="", gname="")
+        entry.uid, entry.gid, entry.uname, entry.gname = 0, 0, "", ""
+        return entry
 
     with tarfile.open(archive, "w:gz", compresslevel=6) as tar:
         for name, file in files.items():
@@ -60,10 +61,10 @@ def write_tar(archive, files):
 
 
 def write_wheel(tree, machine, folder):
-    """pip puts the binary in PREFIX/bin and the libraries in PREFIX/lib/ringside, so no Python code is needed to start it."""
+    """pip puts the binary in PREFIX/bin and the libraries in PREFIX/libexec/ringside, so no Python code is needed to start it."""
     stem, tag = f"{NAME.replace('-', '_')}-{VERSION}", f"py3-none-manylinux_2_34_{machine}"
     info = f"{stem}.dist-info"
-    files = files_in(tree / "bin", f"{stem}.data/scripts") | files_in(tree / "lib", f"{stem}.data/data/lib") | licences(tree, f"{info}/licenses")
+    files = files_in(tree / "bin", f"{stem}.data/scripts") | files_in(tree / "libexec", f"{stem}.data/data/libexec") | licences(tree, f"{info}/licenses")
     contents = {name: file.read_bytes() for name, file in files.items()}
     contents[f"{info}/METADATA"] = (f"Metadata-Version: 2.1\nName: {NAME}\nVersion: {VERSION}\nSummary: {SUMMARY}\nLicense: MIT\n"
                                     f"Description-Content-Type: text/markdown\n\n{DESCRIPTION}").encode()
@@ -91,7 +92,7 @@ def write_npm_packages(tree, machine, folder):
     """Users install the main package, and npm picks the optional dependency that fits their machine."""
     processor = NPM_PROCESSORS[machine]
     write_npm_package(folder, f"{NAME}-linux-{processor}", {"os": ["linux"], "cpu": [processor], "libc": ["glibc"], "preferUnplugged": True},
-                      files_in(tree / "bin", "package/bin") | files_in(tree / "lib", "package/lib") | licences(tree, "package"))
+                      files_in(tree / "bin", "package/bin") | files_in(tree / "libexec", "package/libexec") | licences(tree, "package"))
     builds = {f"{NAME}-linux-{each}": VERSION for each in NPM_PROCESSORS.values()}
     write_npm_package(folder, NAME, {"bin": {"ringside": "ringside"}, "optionalDependencies": builds},
                       {"package/ringside": ROOT / "config/npm/ringside", "package/LICENSE": ROOT / "LICENSE"})

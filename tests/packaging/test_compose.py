@@ -95,7 +95,7 @@ class ComposeFiles(unittest.TestCase):
             count += 1
             with self.subTest(service=where):
                 environment = {k: str(v) for k, v in service.get("environment", {}).items()}
-                code, out = ringside("validate", *flags, env=environment)
+                code, out = ringside("validate", *(flags or ["-c", os.devnull]), env=environment)
                 self.assertEqual(code, 0, out)
         self.assertGreaterEqual(count, 6)
 

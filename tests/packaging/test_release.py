@@ -44,13 +44,13 @@ class Packages(unittest.TestCase):
         for store, library in ((f"postgres://127.0.0.1:{free_port()}/none", "libpq.so.5"), (f"file:{self.folder}/state.db", "libsqlite3.so.0")):
             _, out = run(self.link, "state", "check", store, "--write", env={**clean_environment(), "LD_DEBUG": "libs"})
             loaded = {pathlib.Path(path).resolve() for path in re.findall(r"calling init: (/.*\.so.*)", out)}
-            self.assertIn(self.tree / "lib" / "ringside" / library, loaded)
+            self.assertIn(self.tree / "libexec" / "ringside" / library, loaded)
             self.assertEqual([path for path in loaded if (self.tree in path.parents) == (path.name in runtimes)], [])
 
     def test_every_library_has_its_source_and_a_licence(self):
         licences = self.tree / "share" / "doc" / "ringside" / "libraries"
         sources = re.findall(r"^(\S+): .* source package \S+ \S+$", (licences / "sources").read_text(encoding="utf-8"), re.MULTILINE)
-        self.assertCountEqual(sources, os.listdir(self.tree / "lib" / "ringside"))
+        self.assertCountEqual(sources, os.listdir(self.tree / "libexec" / "ringside"))
         self.assertIn("PostgreSQL Global Development Group", (licences / "libpq5.copyright").read_text(encoding="utf-8"))
 
     def check_both_stores(self, *command):
@@ -90,7 +90,7 @@ class Packages(unittest.TestCase):
         code, out = run(sys.executable, "-m", "pip", "install", "--no-index", "--target", self.folder / "pip", wheel)
         self.assertEqual(code, 0, out)
         binary = self.folder / "pip" / "bin" / "ringside"
-        self.assertIn(f"libssl.so.3 => {binary.parent}/../lib/ringside/", run("ldd", binary)[1])
+        self.assertIn(f"libssl.so.3 => {binary.parent}/../libexec/ringside/", run("ldd", binary)[1])
         self.check_both_stores(binary)
 
     @on_debian_12
