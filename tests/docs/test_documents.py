@@ -152,7 +152,7 @@ class Names(unittest.TestCase):
         known = set()
         for verb in pages.verb_names(pages.ask(BINARY, "--help")):
             known |= set(re.findall(r"--[\w-]+", pages.ask(BINARY, verb, "--help")))
-        self.check(self.named(r"^`(--[a-z][\w-]+)(?=[` =])", FOR_USERS), known | {"--scale", "--build-only", "--keep", "--try", "--all"})
+        self.check(self.named(r"^`(--[a-z][\w-]+)(?=[` =])", FOR_USERS), known | {"--scale", "--build-only", "--keep", "--try", "--all", "--arm64", "--host"})
 
     def test_verbs_are_verbs(self):
         verbs = {*pages.verb_names(pages.ask(BINARY, "--help")), "help"}
@@ -167,6 +167,7 @@ class Names(unittest.TestCase):
                     "ringside_steps"}  # tables and views of the store
         catalog |= {"ringside_state_due", "ringside_state_next"}  # its indexes
         catalog |= {"ringside_key", "ringside_call_chain", "ringside_sender"}  # headers, as FastAPI names them
+        catalog |= {"ringside_bin"}  # the file name of the wheel
         found = list(self.named(r"\b(ringside_[a-z_]+)\b", FOR_USERS))
         self.assertGreater(len(found), 8)
         self.check(((d, name) for d, name in found if not name.endswith("_")), catalog)
