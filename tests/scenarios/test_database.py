@@ -3,14 +3,19 @@
 Each host has its own network namespace, and reaches the database through a unix socket, which no network fault affects.
 """
 import os
+import shlex
 import signal
+import subprocess
 import time
 import unittest
+
+import yaml
 
 from scenario import NOBODY, USUAL, NetworkHost, ScenarioTest, median, names, wait_until
 import network
 from postgres import Postgres, programs
-from support import run
+from processes import Process
+from support import ROOT, clean_environment, run
 
 STARTS = int(os.environ.get("RINGSIDE_STARTS", "2"))  # nightly: 50
 WAIT_SECONDS = 60
@@ -174,3 +179,25 @@ class Database(ScenarioTest):
         wait_until(lambda: "cannot reach n2" in hosts[0].obstacle(), WAIT_SECONDS, "n1 is outvoted", self.running())
         self.network.mend()
         self.form_cluster(hosts)
+
+    def test_the_commands_of_the_compose_file_form_a_cluster(self):
+        """Two apps under `ringside run` and a gateway, each with its own host name and folder, as in containers."""
+        self.members(3)
+        services = yaml.safe_load((ROOT / "config" / "compose" / "postgres.yaml").read_text(encoding="utf-8"))["services"]
+        settings = {"RINGSIDE_CLUSTER_KEY_FILE": str(self.folder / "key"), "RINGSIDE_STATE_STORE": self.flags()[-1]}
+        for host, service in zip(self.cluster.hosts, ("gateway", "app", "app")):
+            self.assertCountEqual(services[service]["environment"], settings)
+            home = self.folder / host.name / "shop"
+            home.mkdir(parents=True)
+            words = shlex.split(services[service]["command"].replace("/demo/", f"{ROOT}/config/compose/"))
+            command = host.namespace.enter("unshare", "--uts", "sh", "-ec", f'hostname {host.name}; exec "$@"', "-", host.binary, *words)
+            folders = dict.fromkeys(("XDG_RUNTIME_DIR", "XDG_STATE_HOME"), str(home))
+            host.daemon = Process(host.name, command, home / "log", cwd=home, env=clean_environment() | host.environment | settings | folders)
+
+        def ask(host, *command):
+            return subprocess.run(host.namespace.enter(*command), capture_output=True, text=True, env=clean_environment(), check=False).stdout
+
+        gateway = self.cluster.hosts[0]
+        wait_until(lambda: all(ask(host, host.binary, "members").count("alive") == 3 for host in self.cluster.hosts), WAIT_SECONDS,
+                   "all three know each other", self.running())
+        self.assertIn('"count": 1', ask(gateway, "curl", "--silent", "-X", "POST", "localhost:8080/later", "-H", "Ringside-Key: order:1"))
