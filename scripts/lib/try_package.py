@@ -7,6 +7,7 @@ debootstrap creates the system in a temporary folder, which takes minutes and do
 has a loopback interface of its own there. Prints each step; exits with 1 at the first failure.
 """
 import argparse
+import os
 import pathlib
 import platform
 import re
@@ -96,7 +97,7 @@ def try_quick_start(system, kind, files, install, programs, app=None):
     if not shown or not all(line in output for line in shown):
         sys.exit(f"the quick start from {kind} should print {shown}:\n{output}")
     say(f"{kind}: installed in {installed - began:.1f} s, and the quick start was done after {took:.1f} s "
-        f"({'within' if took < TARGET_SECONDS else 'MISSES'} the target of {TARGET_SECONDS} s)")
+        f"({'within' if took < TARGET_SECONDS else 'MISSES'} the target of {TARGET_SECONDS} s; load {os.getloadavg()[0]:.1f})")
 
 
 def try_wheel_and_npm(system, packages):
