@@ -20,18 +20,20 @@ WAIT_SECONDS = 120
 
 
 class Arm64(TempFolderTest):
-    def check_cases(self, program, *cases):
-        code, out = run("qemu-aarch64-static", "-L", BUILD / "sysroot", BUILD / program, "--filenames-as-tags", *cases, cwd=ROOT, timeout=3600)
-        self.assertEqual(code, 0, out)
-        self.assertIn("All tests passed", out)
-        print(out.strip().splitlines()[-1])
+    def check_cases(self, program, files):
+        """Runs the unit tests of the files NAME_test.cpp."""
+        for name in files.split():
+            code, out = run("qemu-aarch64-static", "-L", BUILD / "sysroot", BUILD / program, "--filenames-as-tags", f"[#{name}_test]~[.]",
+                            cwd=ROOT, timeout=1800)
+            self.assertEqual(code, 0, out)
+            self.assertIn("All tests passed", out)
+            print(f"{name}: {out.strip().splitlines()[-1]}")
 
     def test_the_wire_formats(self):
-        self.check_cases("test_proto")
+        self.check_cases("test_proto", "bodies captured checksum codec message frames reader_writer header hpack cases")
 
     def test_the_hash_the_ring_and_the_checksums(self):
-        for file in ("hash_test", "slice_test", "snapshot_test", "checksum_test"):
-            self.check_cases("test_core", f"[#{file}]~[.]")
+        self.check_cases("test_core", "hash slice snapshot checksum")
 
     def install_wheel(self):
         """Returns a command for the wheel's binary, which only gets glibc and GCC's libraries from the cross compiler's folder."""
