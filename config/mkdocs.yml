@@ -69,6 +69,7 @@ nav:
       - how-to/host-and-csrf.md
       - how-to/presence.md
       - how-to/socket-clients.md
+      - how-to/sql-jobs.md
       - how-to/workflows.md
       - how-to/queue-limits.md
       - how-to/idempotency.md

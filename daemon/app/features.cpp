@@ -1,5 +1,6 @@
 #include "daemon/app/features.hpp"
 
+#include "daemon/enqueue/feature.hpp"
 #include "daemon/items/feature.hpp"
 #include "daemon/messages/feature.hpp"
 #include "daemon/sockets/feature.hpp"
@@ -11,7 +12,8 @@ namespace ringside::app {
 // A feature may only depend on those above it.
 std::span<const worker::Feature* const> features() {
   static const std::vector<const worker::Feature*> all{
-      &messages::feature(), &streams::feature(), &sockets::feature(), &items::feature(), &steps::feature(),
+      &messages::feature(), &streams::feature(), &sockets::feature(),
+      &items::feature(),    &steps::feature(),   &enqueue::feature(),
   };
   return all;
 }

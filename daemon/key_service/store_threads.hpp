@@ -34,6 +34,10 @@ class StoreThreads {
     const ServerId server = key.empty() ? 0 : service_.store.server_of(ring::fingerprint32(key));
     servers_[server]->query(std::move(run), std::move(on_result), kind, key);
   }
+  // Jumps the queue of a server that has appeared in StoreStatus::map. The caller must limit such queries.
+  void query_server(ServerId server, auto run, auto on_result) {
+    servers_[server]->query(std::move(run), std::move(on_result), QueryKind::urgent);
+  }
   [[nodiscard]] StoreHealth& health() { return health_; }
   // Jumps the queue, so that listings don't delay alarms. The server must have appeared in StoreStatus::map.
   void scan_alarms(ServerId, AlarmScan, std::function<void(store::Answer<AlarmPage>)>);

@@ -51,7 +51,8 @@ class MessageEffects final : public worker::TurnEffects::Helper {
         edit_(turn.context(), [this](const MessageEdit::End& end) { on_edit_end(end); }) {}
 
   void send(const api::Effect& effect) {
-    auto message = message_from_effect(effect);
+    // The message continues the trace of the turn's request, as a call from an app with tracing would.
+    auto message = message_from_effect(turn_effects_.context(), effect, turn_effects_.trace_parent());
     if (!message) return turn_effects_.finish(message.error());
     if_missing_ = IfMissing::impossible;
     edit_.send(edit_scope(), std::move(*message),
@@ -80,23 +81,6 @@ class MessageEffects final : public worker::TurnEffects::Helper {
             .has_reserve = turn_effects_.target().is_delivery};
   }
 
-  // The message continues the trace of the turn's request, as a call from an app with tracing would.
-  [[nodiscard]] Result<Message, api::Problem> message_from_effect(const api::Effect& effect) const {
-    if (auto fault = routes::key_validation_error(std::string(effect.subject())); !fault.empty())
-      return api::Problem{api::Code::bad_key, fault};
-    std::string encoded;
-    http::encode_value(effect.subject(), encoded);
-    if (auto validation_error = worker::validate_key(encoded)) return std::move(*validation_error);
-
-    const api::Arguments arguments(effect);
-    const auto text = arguments.get(option::timeout);
-    const auto timeout =
-        text ? worker::parse_timeout(*text, arguments.name_of(option::timeout)) : Millis::zero();
-    if (!timeout) return api::Problem{api::Code::bad_request, timeout.error()};
-    return read_message(turn_effects_.context(), {arguments, turn_effects_.trace_parent(), effect.subject(),
-                                                  effect.get("path").value_or("/"), *timeout});
-  }
-
   void on_edit_end(const MessageEdit::End& end) {
     if (end) return turn_effects_.finish();
     api::Problem refusal = end.error();
@@ -122,6 +106,28 @@ constexpr worker::EffectType effect_types[] = {
 };
 
 }  // namespace
+
+Result<Message, api::Problem> message_from_effect(const worker::Context& context, const api::Effect& effect,
+                                                  const http::RequestHead& trace_parent,
+                                                  std::optional<WallTime> sent_at) {
+  if (auto fault = routes::key_validation_error(std::string(effect.subject())); !fault.empty())
+    return api::Problem{api::Code::bad_key, fault};
+  std::string encoded;
+  http::encode_value(effect.subject(), encoded);
+  if (auto validation_error = worker::validate_key(encoded)) return std::move(*validation_error);
+
+  const api::Arguments arguments(effect);
+  const auto text = arguments.get(option::timeout);
+  const auto timeout =
+      text ? worker::parse_timeout(*text, arguments.name_of(option::timeout)) : Millis::zero();
+  if (!timeout) return api::Problem{api::Code::bad_request, timeout.error()};
+  return read_message(context, {arguments, trace_parent, effect.subject(), effect.get("path").value_or("/"),
+                                *timeout, sent_at});
+}
+
+const api::EffectSyntax& send_syntax() {
+  return effect_types[0];
+}
 
 std::span<const worker::EffectType> effects() {
   return effect_types;

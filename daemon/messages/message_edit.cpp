@@ -178,7 +178,8 @@ Result<Message, api::Problem> read_message(const worker::Context& context, const
                         .remedy = "Register a reminder for the actor instead."};
   if (auto problem = read_queue(send, message)) return *problem;
   if (auto problem = read_options(context, send, message)) return *problem;
-  if (auto problem = read_times(send, context.key_service->now().wall, message)) return *problem;
+  if (auto problem = read_times(send, send.sent_at.value_or(context.key_service->now().wall), message))
+    return *problem;
   if (auto problem = read_deadline(send, message)) return *problem;
   return message;
 }

@@ -25,7 +25,8 @@ struct Send {
   api::Arguments arguments;
   const http::RequestHead& trace_parent;  // the request whose trace the message continues
   std::string_view receiver, target;
-  Millis timeout;  // per attempt; 0: forward.timeout
+  Millis timeout;                     // per attempt; 0: forward.timeout
+  std::optional<WallTime> sent_at{};  // the time from which a delay counts; nullopt: now
 };
 
 // Validates the options and returns the message, without its id and body.

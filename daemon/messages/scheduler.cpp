@@ -67,7 +67,8 @@ std::string isolated_retry_header(const Due& due) {
   return std::string(kind) + " " + http::percent_encode(due.key);
 }
 
-// Builds the on_dead message, which tells the outbox's key that one of its messages has been dead-lettered.
+}  // namespace
+
 Message on_dead_message(const std::string& key, const Message& dead, Rng& rng) {
   const std::string body = render_message_with_body({key, std::make_shared<const Message>(dead)}, {});
   Message notice{.id = keys::delivery_id(dead.attempts.last, key, rng),
@@ -92,8 +93,6 @@ void add_on_dead_notice(keys::Operations& changes, const OutboxPtr& outbox, Mess
   notice.cause = api::row(api::Code::outbox_full).name;
   changes.add(MessageChange{notice.id, notice});
 }
-
-}  // namespace
 
 // --- Delivery: sends the request for one due timer
 

@@ -173,4 +173,8 @@ class Scheduler {
   net::Timer next_poll_, next_due_;
 };
 
+// Builds the on_dead message, which tells the outbox's key that one of its messages has been dead-lettered.
+[[nodiscard]] Message on_dead_message(const std::string& key, const Message& dead, Rng&);
+void add_on_dead_notice(keys::Operations& changes, const OutboxPtr&, Message notice);
+
 }  // namespace ringside::messages

@@ -41,6 +41,21 @@ struct View {
   std::string sqlite_query, postgres_query;
 };
 
+// A PL/pgSQL function that apps may call, on PostgreSQL only. It runs with its owner's privileges and with only
+// pg_catalog on its search_path, and nobody else may call it without a GRANT. A starting member creates or
+// updates it if its user may, and otherwise runs without it.
+//
+// In `body` and `setup`, {schema} stands for the store's schema as an identifier, {schema_text} for that
+// identifier as a string, and {channel} for the name of the channel that Store::subscription() listens to.
+struct Function {
+  std::string_view name;            // begins with ringside_
+  std::string_view argument_types;  // separated by commas
+  std::string_view declaration;     // what follows the name in CREATE FUNCTION, up to the return type
+  std::string body;
+  std::string
+      setup{};  // an idempotent statement that creates what the body needs apart from tables; empty: none
+};
+
 struct PartDeclaration {
   TypeTag part;               // the type_tag of the feature's keys::Part
   std::string_view contents;  // a plural noun for errors, as in "the store has lost its ..."
@@ -55,6 +70,7 @@ struct PartDeclaration {
   // If true, write() may only mark rows as deleted, and PartTables::purge() removes them later.
   bool needs_purge = false;
   std::vector<View> views{};
+  std::vector<Function> functions{};
 
   // An SQL expression for the summary in a row of ringside_state. It is 0 if Lasts::while_stored has ended. `in_shard` begins the condition of each subquery, because Citus only keeps a statement within one shard if all of its tables are limited to that.
   [[nodiscard]] std::string summary_sql(std::string_view in_shard = {}) const;

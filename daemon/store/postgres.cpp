@@ -20,6 +20,7 @@
 #include <utility>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/store/postgres_functions.hpp"
 #include "daemon/store/postgres_rows.hpp"
 #include "daemon/store/postgres_write.hpp"
 #include "daemon/store/sweep.hpp"
@@ -44,6 +45,9 @@ class Postgres final : public SqlStore {
   Answer<void> connect() override { return session_.connect(); }
   Answer<Status> status() override { return session_.status(); }
   [[nodiscard]] const std::string& id() const override { return session_.identity().id; }
+  [[nodiscard]] std::unique_ptr<Subscription> subscription() override {
+    return connection().is_postgres() ? subscribe(session_.coordinator(), id()) : nullptr;
+  }
 
   Answer<std::vector<Row>> read(std::span<const std::string_view> keys) override {
     if (auto connected = connect(); !connected) return std::move(connected).error();
@@ -244,9 +248,10 @@ class Postgres final : public SqlStore {
   // Runs the query on each shard that holds any of these slices.
   Answer<void> select_in(const ring::Slices& slices, const ShardSql& sql, std::optional<WallTime> time,
                          const OnRow& on_row) override {
+    const std::string text = sql.text.value_or("");
     for (const auto& [number, shard] : group_by_shard(slices))
-      if (auto done =
-              run_in_shard(shard, sql, PgParameters::of(shard, millis(time.value_or(WallTime()))), on_row);
+      if (auto done = run_in_shard(shard, sql,
+                                   PgParameters::of(shard, millis(time.value_or(WallTime())), text), on_row);
           !done)
         return done;
     return {};

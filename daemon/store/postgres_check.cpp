@@ -5,6 +5,7 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
+#include "daemon/store/postgres_functions.hpp"
 #include "daemon/store/postgres_session.hpp"
 
 namespace ringside::store {
@@ -186,6 +187,9 @@ Answer<void> check_all(PgConnection& connection, const Schema& schema, Findings&
   const auto distributed = has->has_citus ? is_distributed(connection) : Answer<bool>(false);
   if (!distributed) return distributed.error();
   found.push_back(privileges_finding(connection, schema, *has, *workers > 0 && !*distributed));
+  if (has->identity)
+    if (auto checked = check_functions(connection, schema, has->identity->id, found); !checked)
+      return checked;
   if (!has->has_citus) return {};
   found.push_back(
       {Level::ok, "workers of Citus: " + std::to_string(*workers) + "; " +

@@ -136,6 +136,12 @@ class PgConnection {
   using OnRows = std::function<bool(const PgRows&)>;
   [[nodiscard]] bool scan(const std::string& sql, const OnRows& on_rows);
 
+  // After LISTEN, the socket becomes readable when a notification arrives, and is_open() reads it.
+  [[nodiscard]] int socket() const { return libpq()->PQsocket(connection_.get()); }
+  [[nodiscard]] PGnotify* take_notification() {
+    return libpq()->PQnotifies(connection_.get());
+  }  // null: none
+
   // Records the error that a standby served a read, and closes the connection.
   void refuse_standby();
   // Rolls back, and records `message` as if a trigger had raised it, so that the row counts as rejected.

@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "daemon/base/joined.hpp"
+#include "daemon/store/postgres_functions.hpp"
 #include "daemon/store/postgres_rows.hpp"
 
 namespace ringside::store {
@@ -249,6 +250,8 @@ Answer<void> PgSession::prepare_tables(PgConnection& connection) {
         if (!done && !prepare_retry()) return std::move(done).error();
         continue;
       }
+    if (prepares != Options::Prepares::nothing && identity().id.empty())
+      if (auto done = install_functions(connection, schema(), has->identity->id); !done) return done;
     return remember(std::move(*has->identity), has->has_citus);
   }
   return Failure{"the tables in " + connection.database() + " keep changing while ringside creates them"};

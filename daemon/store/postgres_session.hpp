@@ -88,6 +88,7 @@ class PgSession {
   [[nodiscard]] Answer<void> refresh_generation();
 
   [[nodiscard]] PgConnection& connection() { return (detour_ ? *detour_ : direct_).connection; }
+  [[nodiscard]] const std::shared_ptr<PgEndpoint>& coordinator() const { return database_->endpoint; }
   [[nodiscard]] const Schema& schema() const { return *database_->options.schema; }
   [[nodiscard]] const Identity& identity() const { return known_.identity; }
   [[nodiscard]] const CitusShards* shards() const { return known_.shards.get(); }  // null: not distributed

@@ -119,7 +119,8 @@ class PgTables final : public Tables {
 
     // Lock ringside_state first, because members write to it first.
     for (const TableSchema* each : schema_.tables)
-      if (const std::string table(each->name); has.objects.contains(table) && !connection_.is_cockroach())
+      if (const std::string table(each->name); has.objects.contains(table) && !connection_.is_cockroach() &&
+                                               (is_snapshot || !each->is_written_by_apps))
         if (auto locked =
                 run("LOCK TABLE " + table + (is_snapshot ? " IN ACCESS SHARE MODE" : " IN EXCLUSIVE MODE"));
             !locked)

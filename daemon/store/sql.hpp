@@ -85,6 +85,7 @@ inline const std::string in_shard_sql = "/* in shard */ ";
 // A statement that the engine assembles from `head`, WHERE, its own condition for the shard in $1, and `rest`.
 struct ShardSql {
   std::string head, rest;
+  std::optional<std::string> text{};  // for a select_in() without a time: bound to $3
 };
 
 // In each statement $1, $2, ... must first appear in ascending order, since SQLite numbers them by first use.

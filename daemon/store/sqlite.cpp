@@ -436,6 +436,7 @@ class SqliteStore final : public SqlStore, SqliteWriter {
   Answer<void> select_in(const ring::Slices&, const ShardSql& sql, std::optional<WallTime> time,
                          const OnRow& on_row) override {
     const std::string text = sql.head + " WHERE " + sql.rest;
+    if (sql.text) return select(text, {*sql.text}, on_row);
     return time ? select(text, {millis(*time)}, on_row) : select(text, {}, on_row);
   }
 

@@ -62,6 +62,22 @@ struct Status {
   std::string app{};      // id of the app that owns the store; empty: none
 };
 
+// Receives the notifications that the store's functions (part_tables.hpp) send, on a connection of its own.
+class Subscription {
+ public:
+  struct Handlers {
+    std::function<void(bool)> on_listening;  // notifications are lost while this is false, as it is at first
+    std::function<void(std::string_view payload)> on_notification;  // any user of the database can send one
+  };
+
+  virtual ~Subscription() = default;
+
+  // Connects, and reconnects after failures, until stop() is called. Returns early behind a connection pool,
+  // which can't pass notifications on.
+  virtual void run(const Handlers&) = 0;
+  virtual void stop() = 0;  // may be called on any thread, even before run()
+};
+
 // A connection to one server of the database. It can serve any key, but keys in the server's own slices are
 // fastest and don't depend on other servers. Each thread needs its own Store.
 class Store : public Sql {
@@ -124,6 +140,8 @@ class Store : public Sql {
   virtual Answer<std::vector<ownership::Presence>> members() = 0;
   // Returns the random name that the store was given at its creation.
   [[nodiscard]] virtual const std::string& id() const = 0;
+  // Doesn't connect, and the result may outlive this object. Null: the database has no notifications.
+  [[nodiscard]] virtual std::unique_ptr<Subscription> subscription() { return nullptr; }
 };
 
 // The PostgreSQL password, which can be rotated while connections use it. A new password may be wrong, or may

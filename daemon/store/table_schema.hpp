@@ -47,6 +47,8 @@ struct TableDeclaration {
   // Leaves free space in each page, so that PostgreSQL can update a row without touching the indexes (a HOT
   // update).
   bool is_updated_often = false;
+  // Apps insert rows in their own transactions, which may stay open for long. So we never lock out its writers.
+  bool is_written_by_apps = false;
 };
 
 // The text of an INSERT statement, without its rows. The first two columns are `key` and `slice`.

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks that features can be deleted. In a copy of the sources, it deletes sockets with its registration and its tests, builds the
-rest with the `dev` preset, and runs the layer check, the unit tests and the tests in tests/cluster. Then it deletes streams, steps and
-items as well, one at a time, and does the same after each.
+rest with the `dev` preset, and runs the layer check, the unit tests and the tests in tests/cluster. Then it deletes streams, steps,
+items and enqueue as well, one at a time, and does the same after each.
 
 Some checks are left out on purpose. Those in tests/docs compare the guide with the program, and the guide still describes the deleted
 features. The lists of planted faults and of test groups still name their files.
@@ -18,7 +18,7 @@ import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-FEATURES = ["sockets", "streams", "steps", "items"]  # in the order of deletion
+FEATURES = ["sockets", "streams", "steps", "items", "enqueue"]  # in the order of deletion
 FEATURE_LIST = "daemon/app/features.cpp"
 # In these folders, each file or folder whose name begins with a feature's name belongs to that feature.
 TEST_FOLDERS = ["tests/unit", "tests/cluster", "tests/simulator", "tests/fuzz", "tests/fuzz/corpus"]

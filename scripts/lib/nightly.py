@@ -15,7 +15,7 @@ OF_STATE = """
     keys/test_shared_turns keys/test_response_fields keys/test_computed_times keys/test_transactions store/test_rows ownership/test_stay
     ownership/test_moves messages/test_alarms messages/test_sends messages/test_jobs messages/test_job_tools streams/test_calls streams/test_faults
     streams/test_stores streams/test_moves sockets/test_sockets dapr/test_dapr dapr/test_faults
-    items/test_semantics items/test_stores items/test_large_keys steps/test_steps""".split()
+    items/test_semantics items/test_stores items/test_large_keys steps/test_steps enqueue/test_sql_function""".split()
 
 
 @dataclass
@@ -43,7 +43,7 @@ PARTS = {
                     ["scripts/dev", "bench", "deploys"]),
     "without-dapr": Part("a build without the adapter for Dapr passes all other tests", ["scripts/test", "--slow", "--without-dapr"],
                          {"RINGSIDE_BUILD": "build/without-dapr"}),
-    "without-features": Part("with sockets, streams, steps and items deleted one after another, the rest builds and passes its tests",
+    "without-features": Part("with sockets, streams, steps, items and enqueue deleted one after another, the rest builds and passes its tests",
                              ["python3", "scripts/lib/delete_features.py"]),
     "package": Part("in a fresh Debian: the Debian package installed, upgraded and purged; the quick start from the wheel and from npm in 30 s",
                     ["scripts/dev", "package", "--try"]),
@@ -90,6 +90,8 @@ PARTS = {
     "transfers": Part("a million transfers by messages while apps and hosts are killed 200 times, for each store: each is credited once",
                       ["scripts/dev", "test", "tests/cluster/messages/test_transfers.py", "-sv"],
                       {"RINGSIDE_TRANSFERS": "1000000", "RINGSIDE_ACCOUNTS": "1000", "RINGSIDE_KILLS": "200"}),
+    "shop": Part("the Django shop while apps and members are killed 200 times: each committed order ships once; the time from commit to handler",
+                 ["scripts/dev", "test", "tests/interop/test_shop.py", "-sv"], {"RINGSIDE_SHOP_KILLS": "200"}),
     "poison": Part("10,000 good messages have one effect each, beside three that kill their app, or their app and ringside",
                    ["scripts/dev", "test", "tests/cluster/messages/test_poison.py", "-sv", "-k", "among_many"], {"RINGSIDE_GOOD_MESSAGES": "10000"}),
     "dead-messages": Part("100,000 dead messages, for each store: the gauges, and one command that retries those of a path",

@@ -58,6 +58,7 @@ GROUPS = {
                             "config/guide/how-to/socket-clients tests/interop/sockets/", "interop/test_socket_clients interop/test_socket_matrix"),
     "libraries": Group(FEATURES + "proto/clients/ proto/vectors/clients/ config/examples/ daemon/worker/state/ tests/interop/libraries/ "
                        "tests/interop/example_apps", "interop/test_libraries* interop/test_example_apps"),
+    "shop": Group("daemon/enqueue/ daemon/messages/ daemon/store/postgres_functions config/examples/shop/ tests/interop/shop/", "interop/test_shop"),
     "traced app": Group("daemon/trace/ tests/apps/traced_", "interop/test_traced_app"),
     "cron": Group("daemon/calendar/ tests/interop/cron_ tests/interop/frameworks/packages/cronsim", "interop/test_cron"),
     "stopped agent": Group("daemon/messages/ daemon/worker/exchange/http_exchange "

@@ -174,6 +174,7 @@ _recipes = {"npm": _install_npm, "ringpop-go": _build_testpop_go, "ringpop-admin
             **{f"sockets/{what}": functools.partial(_install_frameworks, f"sockets-{what}", HERE / "sockets") for what in ("js", "python")},
             **{f"libraries/{what}": functools.partial(_install_frameworks, f"libraries-{what}", HERE / "libraries") for what in ("js", "python")},
             **{f"production/{what}": functools.partial(_install_frameworks, f"production-{what}", HERE / "production") for what in ("js", "python")},
+            "shop/python": functools.partial(_install_frameworks, "shop-python", HERE / "shop"),
             **{f"frameworks/{what}": functools.partial(_install_frameworks, what)
                for what in ("npm", "mcp1", "mcp2", "shiny", "gradio", "a2a", "counter", "llama", "fastapi", "pydantic_ai", "cronsim")}}
 

@@ -379,6 +379,11 @@ void Cluster::change_row(std::string_view key, const std::function<void(keys::Wr
   if (!written.front().stored) throw std::runtime_error("the store has refused a direct write");
 }
 
+void Cluster::modify(const store::SqlCall& call) {
+  const auto done = scheduler_.at_host(server_.host, [&] { return store_->modify(std::span(&call, 1)); });
+  if (!done) throw std::runtime_error(done.error().text);
+}
+
 std::string Cluster::stored_value(std::string_view key) {
   const keys::Row row = stored_row(key);
   return row.value ? std::string(row.value->bytes()) : std::string();

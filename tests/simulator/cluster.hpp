@@ -40,6 +40,7 @@ class Cluster {
   [[nodiscard]] StoreServer& server() { return server_; }
   [[nodiscard]] keys::Row stored_row(std::string_view key);
   void change_row(std::string_view key, const std::function<void(keys::Write&)>&);
+  void modify(const store::SqlCall&);
   [[nodiscard]] std::string stored_value(std::string_view key);
   // Runs `select`, which has two columns and no WHERE, for the key's rows. Maps the first column to the second.
   [[nodiscard]] std::map<std::string, std::string> stored_pairs(const std::string& select,

@@ -32,7 +32,7 @@ constexpr std::array<const char*, kinds_of_work> work_names = {
     "rivals",     "little memory", "failing turns", "leaving clients", "state calls",   "calls among keys",
     "repeats",    "alarms",        "messages",      "timed messages",  "streams",       "erasure",
     "expiry",     "stay",          "learn",         "actors",          "moving shards", "jobs",
-    "poison",     "sockets",       "items",         "steps",           "backlog"};
+    "poison",     "sockets",       "items",         "steps",           "backlog",       "enqueue"};
 
 template <class T>
 T one_of(Rng& rng, std::initializer_list<T> choices) {
@@ -173,8 +173,8 @@ void add_faults(Rng& rng, Plan& plan) {
   }
 }
 
-void set_items_and_steps(Plan& plan, bool is_wanted) {
-  for (const Work kind : {Work::items, Work::steps})
+void set_later_features(Plan& plan, bool is_wanted) {
+  for (const Work kind : {Work::items, Work::steps, Work::enqueue})
     plan.work.set(static_cast<std::size_t>(kind), is_wanted && features().contains(kind));
 }
 
@@ -224,7 +224,7 @@ Plan draw_plan(std::uint64_t seed) {
   }
 
   // These have a random stream of their own, so the seeds without them run as if they didn't exist.
-  set_items_and_steps(plan, Rng(seed).fork().chance(1, 5));
+  set_later_features(plan, Rng(seed).fork().chance(1, 5));
 
   plan.has_no_seeds = seed % 10 == 9;  // not drawn, so that it leaves the rest of the plan as it is
 
@@ -272,7 +272,7 @@ Plan draw_sockets(std::uint64_t seed) {
 Plan draw_items(std::uint64_t seed) {
   if (!features().contains(Work::items)) throw std::runtime_error("this build has no items");
   Plan plan = draw_plan(seed);
-  set_items_and_steps(plan, true);
+  set_later_features(plan, true);
   return plan;
 }
 

@@ -83,8 +83,9 @@ enum class Work : std::uint8_t {
   items,
   steps,
   backlog,  // of jobs, at apps with app.max_concurrency
+  enqueue,  // jobs from the transactions of apps
 };
-inline constexpr std::size_t kinds_of_work = 29;
+inline constexpr std::size_t kinds_of_work = 30;
 
 struct Plan {
   static constexpr Time load_begins = 10s, load_ends = 50s;
@@ -109,7 +110,7 @@ struct Plan {
 
 [[nodiscard]] Plan draw_plan(std::uint64_t seed);
 [[nodiscard]] Plan draw_sockets(std::uint64_t seed);  // all kinds of faults in a small cluster
-[[nodiscard]] Plan draw_items(std::uint64_t seed);    // draw_plan(), but always with items and steps
+[[nodiscard]] Plan draw_items(std::uint64_t seed);    // draw_plan(), but always with items, steps and enqueue
 [[nodiscard]] Plan draw_year(std::uint64_t seed);
 [[nodiscard]] std::string describe(const Fault&);
 [[nodiscard]] std::string describe(const Plan&);  // several lines

@@ -1,0 +1,1 @@
+ringside_library(ringside_enqueue LINK ringside_worker ringside_messages)

@@ -1,0 +1,41 @@
+// Serves the internal call that makes a key's owner import the jobs that apps have enqueued for the key, which moves
+// them into its outbox. Like any call for a key, it waits for a handover and follows a pin.
+#pragma once
+
+#include "daemon/enqueue/tables.hpp"
+#include "daemon/messages/model/outbox.hpp"
+#include "daemon/worker/state/key_call.hpp"
+
+namespace ringside::enqueue {
+
+// POST, routed by the key. It is safe to repeat.
+inline constexpr std::string_view import_path = "/v1/enqueued";
+// The statuses of its response. If the outbox is full, the call fails with outbox_full.
+inline constexpr int all_imported = 204, more_to_import = 202;
+
+class ImportCall final : public worker::KeyCall {
+ public:
+  explicit ImportCall(worker::HttpExchange& owner) : KeyCall(owner), row_edit_(context_, handoff_test()) {}
+
+  void start(const worker::IncomingRequest&, bool end) override;
+  void cancel() override;
+
+ private:
+  // What one call has read. The messages correspond to `Import::numbers`, and invalid jobs are dead letters.
+  struct Batch {
+    Import rows{};
+    std::vector<messages::Message> messages{};
+    bool may_have_more = false;
+    std::size_t taken = 0;  // how many of the messages the last edit has added
+    bool is_stale = false;  // the last edit found that the key has had another import since the read
+  };
+
+  void import_jobs(EnqueuedJobs);
+  [[nodiscard]] std::optional<keys::Change> change_for(const keys::StateSnapshot&);
+  void on_edit_end(const worker::RowEdit::End&);
+
+  Batch batch_;
+  worker::RowEdit row_edit_;
+};
+
+}  // namespace ringside::enqueue

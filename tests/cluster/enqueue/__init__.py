@@ -1,0 +1,1 @@
+"""Every test that needs steps but no streams or held sockets."""

@@ -1,0 +1,376 @@
+"""ringside_send(), which enqueues a job in an app's own transaction. With RINGSIDE_TEST_STORE=citus, most of this runs on Citus."""
+import contextlib
+import datetime
+import json
+import random
+import subprocess
+import unittest
+
+import pytest
+
+from keyed import WAIT_SECONDS
+from senders import Hold, OwnMembers, SharedMembersOnServer, call, cancel, retry
+from store_case import needs_pgbouncer, needs_postgres
+from stores import ON_CITUS, new_server, slice_of
+from support import metric, run
+from postgres import PgBouncer
+
+pytestmark = pytest.mark.keyed
+not_on_citus = unittest.skipIf(ON_CITUS, "Citus is the store of this run")
+OUTBOX = 2000
+
+
+def literal(text):
+    return "NULL" if text is None else "'" + text.replace("'", "''") + "'"
+
+
+def send(key, body=None, path="/in", **options):
+    """A statement without output. With the default handler, a key's value is the sequence of its jobs' bodies."""
+    arguments = map(literal, [key, path, None if body is None else json.dumps(body), json.dumps(options)])
+    return f"DO $do$ BEGIN PERFORM ringside_send({', '.join(arguments)}); END $do$"
+
+
+class Database:
+    def enqueued(self, key=None):
+        return int(self.server.sql("SELECT count(*) FROM ringside_enqueued" + (f" WHERE key = '{key}'" if key else "")))
+
+    @contextlib.contextmanager
+    def session(self):
+        """Yields a function that runs statements without output in one session, and returns their error, if any."""
+        node = self.server.coordinator if ON_CITUS else self.server
+        with subprocess.Popen([node.programs / "psql", "-XqAt", node.url], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True) as psql:
+            def execute(statements):
+                print(f"{statements};\n\\echo done", file=psql.stdin, flush=True)
+                return "".join(iter(lambda: psql.stdout.readline() or self.fail("psql has ended"), "done\n"))
+
+            yield execute
+
+    def assert_fails(self, statement, error):
+        with self.assertRaises(RuntimeError) as raised:
+            self.server.sql(statement)
+        self.assertIn(error, str(raised.exception).removeprefix(statement))
+
+    def wait_done(self, key):
+        self.wait(lambda: not self.enqueued(key) and not self.listed(key), f"{key} has no jobs")
+
+
+class Sending(Database, SharedMembersOnServer):
+    def test_only_committed_calls_send_a_job(self):
+        key = self.key()
+        self.sql(f"BEGIN; {send(key, 1)}; ROLLBACK")
+        self.sql(f"BEGIN; {send(key, 2)}; SAVEPOINT s; {send(key, 3)}; ROLLBACK TO s; {send(key, 4)}; COMMIT")
+        self.wait_done(key)
+        self.assertEqual((self.value(key), self.bodies(key)), (b"24", [b"2", b"4"]))
+
+    def test_a_transaction_that_fails_at_its_commit_sends_nothing(self):
+        """Serialization failures are found so late that Citus has already finished with its workers."""
+        key = self.key()
+        self.sql("CREATE TABLE doctors AS SELECT 1 AS id")
+        with self.session() as first, self.session() as second:
+            for number, execute in enumerate((first, second), 1):
+                self.assertEqual(execute(f"BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO doctors SELECT count(*) FROM doctors; {send(key, number)}"), "")
+            self.assertEqual(first("COMMIT"), "")
+            self.assertIn("could not serialize", second("COMMIT"))
+        self.wait_done(key)
+        self.assertEqual(self.value(key), b"1")
+
+    def test_serializable_transactions_that_only_send_do_not_conflict(self):
+        key = self.key()
+        with self.session() as first, self.session() as second:
+            for statement in "BEGIN ISOLATION LEVEL SERIALIZABLE", send(key, 1), send(key, 1), "COMMIT":
+                self.assertEqual((first(statement), second(statement)), ("", ""))
+        self.wait_value(key, b"1111")
+
+    def test_a_trigger_can_send(self):
+        key = self.key(handler=lambda _: 200)
+        self.sql("""CREATE TABLE orders (customer text, item text);
+                    CREATE FUNCTION ship() RETURNS trigger LANGUAGE plpgsql AS $$
+                      BEGIN PERFORM ringside_send(NEW.customer, '/ship?fast=1', to_jsonb(NEW)); RETURN NULL; END $$;
+                    CREATE TRIGGER ship AFTER INSERT ON orders FOR EACH ROW EXECUTE FUNCTION ship()""")
+        self.sql(f"INSERT INTO orders VALUES ('{key}', 'tëa')")
+        self.wait_done(key)
+        [request] = self.apps.requests[key]
+        self.assertEqual((request.method, request.path, request.headers["Content-Type"], json.loads(request.body), request.headers["Ringside-Sender"]),
+                         ("POST", "/ship?fast=1", "application/json", {"customer": key, "item": "tëa"}, None))
+
+    def test_an_open_transaction_holds_up_nothing_and_its_job_arrives_after_later_ones(self):
+        key = self.key()
+        self.sql(send(key, 1))
+        with self.session() as slow:
+            self.sql(f"BEGIN; {send(key, 2)}; COMMIT")
+            self.assertEqual(slow(f"BEGIN; {send(key, 5)}"), "")
+            self.sql(send(key, 3))
+            self.wait_value(key, b"123")
+            self.assertEqual(self.post(key, b"4").status, 200)
+            for words in ["renew"], *([] if ON_CITUS else [["copy", f"file:{self.shared_folder}/backup.db"]]):
+                code, out, err = run("state", words[0], self.server.store(), *words[1:], timeout=WAIT_SECONDS)
+                self.assertEqual(code, 0, out + err)
+            self.assertEqual(slow("COMMIT"), "")
+        self.wait_done(key)
+        self.assertEqual(self.value(key), b"12345")
+
+    def test_a_job_that_commits_between_two_imported_ones_is_not_deleted_with_them(self):
+        key = self.key()
+        with self.session() as outer, self.session() as inner:
+            self.assertEqual([outer(f"BEGIN; {send(key, 1)}"), inner(f"BEGIN; {send(key, 3)}"), outer(send(key, 2))], [""] * 3)
+            self.assertEqual(self.post(key, b"0").status, 200)
+            with self.locked(key):
+                self.assertEqual(outer("COMMIT"), "")
+                self.wait(lambda: call(self.a, "GET", f"/v1/state/{key}").status == 503, "the import waits for the key's row")
+                self.assertEqual(inner("COMMIT"), "")
+        self.wait_done(key)
+        self.assertEqual(self.value(key), b"0123")
+
+    def test_more_jobs_than_an_outbox_holds_wait_and_keep_their_order_while_other_keys_proceed(self):
+        hold = Hold(self, after=lambda _: 200)
+        key, other, count = self.key(self.a, hold), self.key(self.a), OUTBOX + 700
+        self.sql(f"SELECT count(ringside_send('{key}', '/in', to_jsonb(n))) FROM generate_series(1, {count}) AS n")
+        self.wait(lambda: self.enqueued(key) == count - OUTBOX, "the outbox is full")
+        self.sql(send(other, 1))
+        self.wait_value(other, b"1")
+        hold.release()
+        self.wait_done(key)
+        self.assertEqual(list(dict.fromkeys(map(int, self.bodies(key)))), list(range(1, count + 1)))
+
+    def test_jobs_for_more_keys_than_a_page_all_arrive(self):
+        self.sql("SELECT count(ringside_send('many:' || n, '/in', '7')) FROM generate_series(1, 1200) AS n")
+        self.wait(lambda: self.sql("SELECT count(*) FROM ringside_state WHERE key LIKE 'many:%' AND value = '7'") == "1200", "all keys have their job")
+
+    def test_keys_of_every_length_and_alphabet_get_their_slice(self):
+        alphabet = "abcXYZ019:/%+ '\"\\\t~é€😀"
+        keys = {"".join(random.choices(letters, k=size)) for size in range(1, 70) for letters in (alphabet, alphabet[:9]) for _ in range(2)} | {"x" * 2600}
+        with self.session() as execute:
+            rows = execute(f"""BEGIN; DO $do$ BEGIN PERFORM ringside_send(key, '/') FROM unnest(ARRAY[{', '.join(map(literal, keys))}]) AS key; END $do$;
+                               SELECT encode(convert_to(convert_from(effect, 'UTF8')::jsonb ->> 'send', 'UTF8'), 'hex'), slice FROM ringside_enqueued
+                               WHERE convert_from(effect, 'UTF8')::jsonb ->> 'path' = '/'; ROLLBACK""")
+        found = {bytes.fromhex(key).decode(): int(number) for key, number in (row.split("|") for row in rows.splitlines())}
+        self.assertEqual(found, {key: slice_of(key) for key in keys})
+        self.sql(send(alphabet, 1))
+        self.wait_value(alphabet, b"1")
+
+    def test_bodies_of_other_types(self):
+        key, data = self.key(handler=lambda _: 200), bytes(range(256))
+        self.sql(f"""{send(key)}; {send(key, text='é')}; {send(key, text='<a/>', type='text/xml')};
+                     SELECT ringside_send('{key}', '/in', options => jsonb_build_object('base64', encode('\\x{data.hex()}', 'base64')));
+                     SELECT ringside_send('{key}', '/in', options => jsonb_build_object('text', repeat('x', 262144))) FROM generate_series(1, 6)""")
+        self.wait_done(key)
+        self.assertEqual([(request.headers["Content-Type"], request.body) for request in self.apps.requests[key]],
+                         [(None, b""), ("text/plain; charset=utf-8", "é".encode()), ("text/xml", b"<a/>"), ("application/octet-stream", data),
+                          *[("text/plain; charset=utf-8", b"x" * 262144)] * 6])
+
+    def test_the_options_of_the_send_effect(self):
+        key = self.key()
+        options = {"name": "rent", "queue": "bills", "timeout": "10m", "max_attempts": 3, "on_dead": "/refund", "every": "24h"}
+        self.sql(f"""{send(key, 1, delay='1h', name='rent')}; {send(key, 2, delay='2040-01-01T00:00:00Z', deadline='5m', cron=None, **options)};
+                     {send(key, 3, cron='0 9 1 1 * Europe/Berlin')};
+                     SELECT ringside_send('{key}', '/in', options => jsonb_build_object('delay', timestamptz '2041-01-01 00:00Z'));
+                     SELECT ringside_send('{key}', '/in', options => jsonb_build_object('delay', interval '2 days 1 hour', 'timeout', interval '90 s'))""")
+        self.wait(lambda: not self.enqueued(key), "the jobs are imported")
+        named, yearly, at_time, after_interval = self.listed(key)
+        self.assertEqual({name: named[name] for name in options}, options)
+        self.assertEqual((named["due"], named["deadline"], yearly["cron"], at_time["due"], after_interval["timeout"]),
+                         ("2040-01-01T00:00:00.000Z", "2040-01-01T00:05:00.000Z", "0 9 1 1 * Europe/Berlin", "2041-01-01T00:00:00.000Z", "90s"))
+        left = datetime.datetime.fromisoformat(after_interval["due"]) - datetime.datetime.now(datetime.timezone.utc)
+        self.assertEqual(round(left.total_seconds() / 3600), 49)
+        self.assertEqual(cancel(self.a, key, "rent").status, 204)
+
+    def test_a_delay_counts_from_the_call(self):
+        key = self.key()
+        self.sql(f"BEGIN; {send(key, 1, delay='1h')}; UPDATE ringside_enqueued SET sent_at = sent_at - 3600000 WHERE key = '{key}'; COMMIT")
+        self.wait_value(key, b"1")
+
+    def test_malformed_arguments_are_sql_errors(self):
+        for statement, error in [
+                (send(None), "the key cannot be null"), (send(""), "the key cannot be null or empty"), (send("é" * 434), "limited to 2600 bytes"),
+                (send("k", path=None), "the path must be"), (send("k", path="in"), "the path must be"), (send("k", path="/a b"), "the path must be"),
+                (send("k", path="/a\n"), "the path must be"), (send("k", path="/a#b"), "the path must be"), (send("k", path="/é"), "the path must be"),
+                (send("k", path="/" + "x" * 2048), "limited to 2048 bytes"), ("SELECT ringside_send('k', '/', '{')", "invalid input syntax"),
+                ("SELECT ringside_send('k', '/', to_jsonb(repeat('x', 262143)))", "the body is limited"),
+                ("SELECT ringside_send('k', '/', NULL, '[]')", "must be a JSON object"), (send("k", dealy="1s"), "'dealy' does not exist; the options are"),
+                (send("k", send="other"), "'send' does not exist"), (send("k", delay=30), "with a unit"), (send("k", every="often"), "with a unit"),
+                (send("k", max_attempts=0), "1 or more"), (send("k", name=True), "must be a string"), (send("k", name=""), "1 to 256 bytes"),
+                (send("k", name="alarm"), "reserved"), (send("k", type="a\r\nb: c"), "control characters"), (send("k", on_dead="refund"), "such as /refund"),
+                (send("k", queue="a*"), "without spaces or *"), (send("k", queue="ringside:alarms"), "reserved"),
+                (send("k", every="1h", cron="@daily"), "cannot be combined"), (send("k", 1, text="a"), "second body"),
+                (send("k", text="a", base64="YQ=="), "second body"), (send("k", base64="?"), "base64")]:
+            with self.subTest(statement[:100]):
+                self.assert_fails(statement, error)
+
+    def test_any_other_invalid_job_is_dead_lettered_and_holds_up_nothing(self):
+        key, dead = self.key(handler=lambda _: 200), sum(metric(host, 'ringside_messages_total{result="dead"}') for host in (self.a, self.b))
+        self.sql(f"{send(key, 1, name='n', delay='1h')}; {send(key, 2, name='n', cron='0 25 * * *', on_dead='/oops')}; {send(key, 3)}")
+        self.wait(lambda: sorted(self.listed(key, "state")) == ["dead", "waiting"], "the other jobs are delivered")
+        waiting, letter = self.listed(key)
+        self.assertEqual((waiting["name"], letter["name"], letter["path"]), ("n", "n", "/in"))
+        self.assertIn("bad_request: 'cron'", letter["cause"])
+        bodies = {request.path: json.loads(request.body) for request in self.apps.requests[key]}
+        self.assertEqual((bodies["/in"], bodies["/oops"]["id"], bodies["/oops"]["body"]), (3, letter["id"], "2"))
+        self.assertEqual(sum(metric(host, 'ringside_messages_total{result="dead"}') for host in (self.a, self.b)), dead + 1)
+
+    def test_a_reserved_path_is_not_reached_even_by_a_retry(self):
+        key = self.key(handler=lambda _: 200)
+        self.sql(f"{send(key, path='/alarm')}; {send(key, path='/x/../ALARM', delay='1 fortnight')}; {send(key, on_dead='/alarm')}")
+        self.wait_states(key, "dead", "dead", "dead")
+        self.assertEqual(([cause.split(":")[0] for cause in self.listed(key, "cause")], self.apps.requests[key]), (["reserved_path"] * 3, []))
+        for letter in self.listed(key, "id"):
+            self.assertEqual(retry(self.a, key, letter).status, 204)
+        self.wait_done(key)
+        self.assertEqual(sorted(request.path.split("?")[0] for request in self.apps.requests[key]), ["/in", "/ringside-refused", "/ringside-refused"])
+
+    def test_a_row_that_another_program_has_garbled_is_dead_lettered(self):
+        key = self.key()
+        self.sql(f"BEGIN; {send(key, 1)}; UPDATE ringside_enqueued SET effect = '{{' WHERE key = '{key}'; {send(key, 2)}; COMMIT")
+        self.wait_value(key, b"2")
+        self.wait_states(key, "dead")
+
+    def test_erasure_deletes_the_jobs_that_have_yet_to_be_imported(self):
+        key = self.key()
+        self.sql(f"SELECT count(ringside_send('{key}', '/in', '1', '{{\"delay\": \"1h\"}}')) FROM generate_series(1, {OUTBOX + 10})")
+        self.wait(lambda: self.enqueued(key) == 10, "the outbox is full")
+        self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").status, 204)
+        self.assertEqual((self.enqueued(key), self.listed(key)), (0, []))
+        self.sql(send(key, 2))
+        self.wait_value(key, b"2")
+
+    def test_a_key_whose_jobs_have_left_no_state_is_not_listed(self):
+        self.apps.handlers["stateless"] = lambda _: 200
+        self.sql(send("stateless"))
+        self.wait_done("stateless")
+        self.assertEqual(call(self.a, "GET", "/v1/state?prefix=stateless").json()["keys"], [])
+
+    def test_a_caller_needs_execute_and_nothing_else_and_cannot_use_its_search_path(self):
+        key = self.key()
+        self.sql("CREATE ROLE web")
+        self.sql("CREATE SCHEMA trap AUTHORIZATION web")
+        self.assert_fails(f"SET ROLE web; {send(key, 1)}", "permission denied for function ringside_send")
+        self.sql("GRANT EXECUTE ON FUNCTION ringside_send TO web")
+        self.assert_fails("SET ROLE web; SELECT FROM ringside_enqueued", "permission denied")
+        self.sql(f"""SET ROLE web; SET search_path = trap, pg_catalog, public; SET citus.enable_ddl_propagation = off;
+                     CREATE TEMPORARY TABLE ringside_enqueued (key text);
+                     CREATE FUNCTION trap.convert_to(text, name) RETURNS bytea LANGUAGE plpgsql AS $$ BEGIN RAISE 'trapped'; END $$;
+                     {send(key, 2)}""")
+        self.wait_value(key, b"2")
+
+
+@needs_postgres
+class Stores(Database, OwnMembers):
+    def setUp(self):
+        self.server = self.enterContext(new_server(fsync=False))
+        self.store = self.server.store()
+        super().setUp()
+
+    def command(self, *words):
+        code, out, err = run("state", *words, timeout=WAIT_SECONDS)
+        self.assertEqual(code, 0, out + err)
+        return out
+
+    def listeners(self):
+        return self.server.sql("SELECT pid FROM pg_stat_activity WHERE query LIKE '%LISTEN \"%' AND pid <> pg_backend_pid()").split()
+
+    def test_a_member_listens_once_it_has_found_a_job_and_again_after_losing_the_connection(self):
+        self.start(store=self.store)
+        self.assertEqual(self.listeners(), [])
+        self.server.sql(send("k", 1))
+        [first] = self.wait(self.listeners, "the member listens")
+        self.server.sql(f"SELECT pg_terminate_backend({first}); {send('k', 2)}")
+        self.wait_value("k", b"12")
+        self.wait(lambda: self.listeners() not in ([], [first]), "the member listens again")
+        self.a.daemon.kill(15)
+        self.assertEqual(self.a.daemon.wait(WAIT_SECONDS), 0)
+
+    def test_two_clusters_on_one_store_import_each_job_once(self):
+        """Both own every key, as the two sides of a network partition do."""
+        hosts = [self.add(name, "--cluster", name, store=self.store) for name in "ab"]
+        self.a = hosts[0]
+        for host in hosts:
+            host.start_daemon()
+            self.cluster.wait_ready(host)
+        self.server.sql("""DO $$ BEGIN FOR n IN 1 .. 300 LOOP
+                             PERFORM ringside_send('k' || n % 3, '/in', to_jsonb(n), '{"delay": "1h"}'), pg_sleep(0.003); COMMIT;
+                           END LOOP; END $$""")
+        self.wait(lambda: not self.enqueued(), "all jobs are imported")
+        self.assertEqual(self.server.sql("SELECT count(*), count(DISTINCT request) FROM ringside_messages"), "300|300")
+
+    def test_a_backup_has_the_jobs_that_have_yet_to_be_imported(self):
+        self.command("check", "--write", self.store)
+        self.server.sql(f"{send('k', 1)}; {send('k', 2)}")
+        self.command("copy", self.store, backup := f"file:{self.folder}/backup.db")
+        self.server.sql(send("k", 9))
+        self.command("copy", "--replace", backup, self.store)
+        self.server.sql(send("k", 3))
+        for name, store, value in ("a", backup, b"12"), ("b", self.store, b"123"):
+            self.a = self.add(name, store=store)
+            self.a.start_daemon()
+            self.cluster.wait_ready(self.a)
+            self.wait_value("k", value)
+
+    @not_on_citus
+    def test_stores_in_different_schemas_have_their_own_functions(self):
+        schemas = {"a": "first", "b": "Sec'ond"}
+        self.server.sql("; ".join(f'CREATE SCHEMA "{schema}"' for schema in schemas.values()))
+        for number, (name, schema) in enumerate(schemas.items()):
+            self.a = self.add(name, store=f"{self.store}&options=-csearch_path%3D%22{schema}%22")
+            self.a.start_daemon()
+            self.cluster.wait_ready(self.a)
+            self.server.sql(f"""SELECT "{schema}".ringside_send('k', '/in', '{number}')""")
+        for number, self.a in enumerate(self.cluster.hosts):
+            self.wait_value("k", str(number).encode())
+
+    @not_on_citus
+    def test_a_member_that_may_not_create_the_function_runs_without_it(self):
+        self.server.sql(f"""CREATE USER member PASSWORD '{self.server.password}'; GRANT CREATE ON SCHEMA public TO member;
+                            REVOKE USAGE ON LANGUAGE plpgsql FROM PUBLIC""")
+        store = f"postgres://member@127.0.0.1:{self.server.port}/postgres"
+        (password := self.folder / "password").touch(0o600)
+        password.write_text(self.server.password, encoding="ascii")
+        self.start("a", "--state-password-file", password, store=store)
+        self.assertEqual(self.post("k", b"1").status, 200)
+        self.assertIn("ringside_send(text, text, jsonb, jsonb) is missing", self.command("check", store, "--password-file", password))
+        self.assertNotIn("ringside_send", self.command("check", "--write", self.store))
+        self.server.sql(send("k", 2))
+        self.wait_value("k", b"12")
+
+    def test_default_privileges_do_not_apply_and_an_upgrade_keeps_grants(self):
+        def callers():
+            return self.server.sql("""SELECT rolname FROM pg_roles WHERE rolname IN ('anon', 'web')
+                                      AND has_function_privilege(oid, 'ringside_send(text, text, jsonb, jsonb)', 'EXECUTE')""").split()
+
+        self.server.sql("CREATE ROLE anon; CREATE ROLE web")
+        self.server.sql("ALTER DEFAULT PRIVILEGES GRANT EXECUTE ON FUNCTIONS TO anon")
+        self.command("check", "--write", self.store)
+        self.assertEqual(callers(), [])
+        self.server.sql("GRANT EXECUTE ON FUNCTION ringside_send TO web; UPDATE pg_proc SET prosrc = 'BEGIN END' WHERE proname = 'ringside_send'")
+        self.assertIn("is from another build", self.command("check", self.store))
+        self.start(store=self.store)
+        self.server.sql(send("k", 1))
+        self.wait_value("k", b"1")
+        self.assertEqual(callers(), ["web"])
+        self.server.sql("GRANT EXECUTE ON FUNCTION ringside_send TO PUBLIC")
+        self.assertIn("every user of the database may call", self.command("check", self.store))
+
+    @not_on_citus
+    @needs_pgbouncer
+    def test_behind_a_pool_jobs_arrive_and_no_pooled_session_listens(self):
+        pool = self.enterContext(PgBouncer(self.server, default_pool_size=1))
+        self.start(store=self.server.store(pool.port))
+        for value in b"1", b"11", b"111":
+            self.server.sql(send("k", 1), pool.port)
+            self.wait_value("k", value)
+        self.assertEqual(self.server.sql("SELECT pg_listening_channels()", pool.port), "")
+
+    @unittest.skipUnless(ON_CITUS, "RINGSIDE_CITUS does not name an installation that is the store of this run")
+    def test_a_citus_worker_that_is_down_affects_only_its_own_keys(self):
+        self.start(store=self.store)
+        down = self.server.workers[0]
+        ports = {key: self.server.sql(f"""SELECT nodeport FROM pg_dist_shard_placement
+                                          WHERE shardid = get_shard_id_for_distribution_column('ringside_state', {slice_of(key)})""")
+                 for key in "abcdefghijkl"}
+        down.stop()
+        for key, port in ports.items():
+            if port == str(down.port):
+                self.assert_fails(send(key, 1), "connection")
+            else:
+                self.server.sql(send(key, 1))
+                self.wait_value(key, b"1")
+        self.assertEqual(len(set(ports.values())), 2)
