@@ -10,7 +10,7 @@ import pytest
 
 from keyed import WAIT_SECONDS
 from senders import Hold, OwnMembers, SharedMembersOnServer, call, cancel, retry
-from store_case import needs_pgbouncer, needs_postgres
+from store_case import logged, needs_pgbouncer, needs_postgres
 from stores import ON_CITUS, new_server, slice_of
 from support import metric, run
 from postgres import PgBouncer
@@ -111,13 +111,13 @@ class Sending(Database, SharedMembersOnServer):
         self.assertEqual(self.value(key), b"12345")
 
     def test_a_job_that_commits_between_two_imported_ones_is_not_deleted_with_them(self):
-        key = self.key()
+        key = self.key(self.a)
         with self.session() as outer, self.session() as inner:
             self.assertEqual([outer(f"BEGIN; {send(key, 1)}"), inner(f"BEGIN; {send(key, 3)}"), outer(send(key, 2))], [""] * 3)
             self.assertEqual(self.post(key, b"0").status, 200)
             with self.locked(key):
                 self.assertEqual(outer("COMMIT"), "")
-                self.wait(lambda: call(self.a, "GET", f"/v1/state/{key}").status == 503, "the import waits for the key's row")
+                self.wait(lambda: logged(self.a, "state_row_failed", f"key={key} "), "the import waits for the key's row")
                 self.assertEqual(inner("COMMIT"), "")
         self.wait_done(key)
         self.assertEqual(self.value(key), b"0123")
@@ -228,7 +228,7 @@ class Sending(Database, SharedMembersOnServer):
         key = self.key()
         self.sql(f"SELECT count(ringside_send('{key}', '/in', '1', '{{\"delay\": \"1h\"}}')) FROM generate_series(1, {OUTBOX + 10})")
         self.wait(lambda: self.enqueued(key) == 10, "the outbox is full")
-        self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").status, 204)
+        self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").status, 200)
         self.assertEqual((self.enqueued(key), self.listed(key)), (0, []))
         self.sql(send(key, 2))
         self.wait_value(key, b"2")
