@@ -44,10 +44,8 @@ Message message_of(worker::Context& context, const std::string& key, const Enque
   const auto parsed = api::parse_effects("[" + job.effect + "]", kinds, effects);
   const bool is_readable = parsed && effects.size() == 1 && effects.front().subject() == key;
   const api::Effect effect = is_readable ? std::move(effects.front()) : api::Effect{kinds.front()};
-  auto read = is_readable
-                  ? messages::message_from_effect(context, effect, {}, sent_at)
-                  : api::Problem{api::Code::bad_request,
-                                 parsed ? "the row was not written by ringside_send" : parsed.error()};
+  auto read = is_readable ? messages::message_from_effect(context, effect, {}, sent_at)
+                          : api::Problem{api::Code::bad_request, "the row was not written by ringside_send"};
   Message message = read ? std::move(*read) : dead_letter(context, key, effect, read.error());
   message.id = keys::delivery_id(message.is_dead() ? sent_at : message.due, key, context.rng);
   message.body = keys::Value::make(job.body, effect.get("type").value_or(""));

@@ -124,13 +124,15 @@ class Sending(Database, SharedMembersOnServer):
 
     def test_more_jobs_than_an_outbox_holds_wait_and_keep_their_order_while_other_keys_proceed(self):
         hold = Hold(self, after=lambda _: 200)
-        key, other, count = self.key(self.a, hold), self.key(self.a), OUTBOX + 700
+        key, other, count = self.key(self.a, hold), self.key(self.a), 850
+        self.sql(f"SELECT count(ringside_send('{key}', '/in', '0', '{{\"delay\": \"1h\"}}')) FROM generate_series(1, {OUTBOX - 300})")
         self.sql(f"SELECT count(ringside_send('{key}', '/in', to_jsonb(n))) FROM generate_series(1, {count}) AS n")
-        self.wait(lambda: self.enqueued(key) == count - OUTBOX, "the outbox is full")
+        self.wait(lambda: self.enqueued(key) == count - 300, "the outbox is full")
         self.sql(send(other, 1))
         self.wait_value(other, b"1")
         hold.release()
-        self.wait_done(key)
+        for number in range(50, count + 1, 50):
+            self.wait(lambda: str(number).encode() in self.bodies(key), f"job {number} arrives")
         self.assertEqual(list(dict.fromkeys(map(int, self.bodies(key)))), list(range(1, count + 1)))
 
     def test_jobs_for_more_keys_than_a_page_all_arrive(self):
