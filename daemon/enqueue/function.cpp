@@ -13,26 +13,27 @@ namespace {
 constexpr std::string_view function_template = R"sql(
 DECLARE
   key_bytes bytea := convert_to(key, 'UTF8');
-  encoded_key text := key;
+  -- Otherwise these would get the collation of the arguments, and a case-insensitive one has no regular expressions.
+  encoded_key text COLLATE "C" := key;
+  field text COLLATE "C";
+  setting text COLLATE "C";
   key_slice bigint;
   job_number bigint;
   effect jsonb := jsonb_build_object('send', key, 'path', path);
   content bytea := convert_to(body::text, 'UTF8');
   content_type text := CASE WHEN body IS NOT NULL THEN 'application/json' END;
-  field text;
   kind text;
-  setting text;
   fault text;
 BEGIN
-  IF length(key_bytes) <= {key_bytes} AND key ~ '[^!-$&-~]' THEN
+  IF length(key_bytes) <= {key_bytes} AND encoded_key ~ '[^!-$&-~]' THEN
     SELECT string_agg(CASE WHEN byte BETWEEN 33 AND 126 AND byte <> 37 THEN chr(byte)
                            ELSE '%' || upper(lpad(to_hex(byte), 2, '0')) END, '' ORDER BY i)
       INTO encoded_key FROM generate_series(0, length(key_bytes) - 1) AS i, get_byte(key_bytes, i) AS byte;
   END IF;
   fault := CASE
-    WHEN coalesce(key, '') = '' THEN 'the key cannot be null or empty'
+    WHEN coalesce(key_bytes, '') = '' THEN 'the key cannot be null or empty'
     WHEN greatest(length(key_bytes), length(encoded_key)) > {key_bytes} THEN 'the key is limited to {key_bytes} bytes after percent-encoding'
-    WHEN path IS NULL OR path !~ '^/[!"$-~]*$' THEN 'the path must be a percent-encoded path, such as /ship?order=7'
+    WHEN path IS NULL OR path COLLATE "C" !~ '^/[!"$-~]*$' THEN 'the path must be a percent-encoded path, such as /ship?order=7'
     WHEN length(path) > {path_bytes} THEN 'the path is limited to {path_bytes} bytes'
     WHEN jsonb_typeof(options) NOT IN ('object', 'null') THEN 'the options must be a JSON object, such as {"delay": "10m"}'
   END;

@@ -94,6 +94,12 @@ class Sending(Database, SharedMembersOnServer):
         self.assertEqual((request.method, request.path, request.headers["Content-Type"], json.loads(request.body), request.headers["Ringside-Sender"]),
                          ("POST", "/ship?fast=1", "application/json", {"customer": key, "item": "tëa"}, None))
 
+    def test_a_key_may_come_from_a_column_with_a_case_insensitive_collation(self):
+        self.sql("CREATE COLLATION any_case (provider = icu, locale = 'und-u-ks-level2', deterministic = false)")
+        self.sql("""SELECT ringside_send(email, '/in', '1', '{"name": "n", "queue": "q", "timeout": "1m"}')
+                    FROM (VALUES ('Zoë@example.com' COLLATE any_case)) AS users (email)""")
+        self.wait_value("Zoë@example.com", b"1")
+
     def test_an_open_transaction_holds_up_nothing_and_its_job_arrives_after_later_ones(self):
         key = self.key()
         self.sql(send(key, 1))
