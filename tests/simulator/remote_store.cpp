@@ -140,7 +140,8 @@ class RemoteStore final : public store::Store {
   // SQLite has no shards, so the server of the first slice answers for all.
   Answer<void> select_in(const ring::Slices& slices, const store::ShardSql& sql, std::optional<WallTime> time,
                          const store::OnRow& on_row) override {
-    return slices[0] ? ask(&Store::select_in, slices, sql, time, on_row) : Answer<void>();
+    // A search from a cursor isn't a count, so it can return the rows of other slices too.
+    return slices[0] || sql.text ? ask(&Store::select_in, slices, sql, time, on_row) : Answer<void>();
   }
 
  private:
