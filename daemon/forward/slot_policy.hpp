@@ -51,7 +51,8 @@ class SlotPolicy {
     update_limits();
   }
 
-  // These five work like the functions of FairQueue. `flow` may be empty.
+  // These five work like the functions of FairQueue. `flow` may be empty. Always call pop() after push(),
+  // because the limits depend on who is waiting.
   [[nodiscard]] bool try_acquire(Workload workload, std::string_view flow = {}) {
     if (!queue_.try_acquire(workload)) return false;
     const bool has_slot = kind(workload).flows.try_acquire(flow);
@@ -192,9 +193,11 @@ class SlotPolicy {
       // We can't tell whose calls are whose, so all of them count against jobs and events.
       events = at_least_one(left_by(for_jobs + calls()));
       jobs = std::min(jobs, at_least_one(left_by(running(event) + calls())));
-      // A queue or client that has nothing running isn't the one whose calls are waiting.
-      if (job_load) jobs = std::max(jobs, without_last_slot(job));
-      if (event_load) events = std::max(events, std::min(without_last_slot(event), left_by(for_jobs)));
+      // If the calls are those of just one or two queues or clients, they must not keep out the others.
+      const bool admits_job = job_load.value_or(2) < 2, admits_event = event_load.value_or(2) < 2;
+      if (admits_job) jobs = std::max(jobs, left_by(running() - running(job)));
+      if (admits_event) events = std::max(events, std::min(without_last_slot(event), left_by(for_jobs)));
+      if (admits_job || admits_event) first_calls = at_least_one(first_calls - 1);
       if (waiting(request) > 0) {  // or they would take the slot that the request has to leave free
         events = std::min(events, without_last_slot(event));
         jobs = std::min(jobs, without_last_slot(job));

@@ -114,9 +114,9 @@ void JobSlotStage::end_key_wait() {
   std::unique_lock lock(worker_.shared_.mutex);
   const bool is_behind_key = waits_for_key();
   lock.unlock();
-  if (is_behind_key || turn_.is(keys::Turn::State::waiting))
-    answer(
-        {api::Code::key_queue_full, "the key is busy, so the job returns its queue's permit while it waits"});
+  if (!is_behind_key && !turn_.is(keys::Turn::State::waiting)) return limit_key_wait();
+  answer(
+      {api::Code::key_queue_full, "the key is busy, so the job returns its queue's permit while it waits"});
 }
 
 // An app with app.max_concurrency has said how much it can take, so there a slot is only reclaimed from a delivery that

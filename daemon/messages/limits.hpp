@@ -21,7 +21,8 @@ inline constexpr auto permit_lease = 10s;          // a member that is silent fo
 inline constexpr auto permit_key_wait = 1s;
 inline constexpr auto busy_key_wait = 10min;       // how long it then waits without one before it tries again
 inline constexpr Millis turn_reservation = 200ms;  // how long the key is then kept free for it
-inline constexpr std::size_t busy_keys = 10'000;   // most keys for which a member remembers a longer time
+inline constexpr std::size_t remembered_key_waits =
+    10'000;  // most jobs for which a member remembers a longer time
 inline constexpr auto permit_call_time = 2s;
 inline constexpr auto permit_retry = 200ms;              // the delay after a failed call
 inline constexpr std::size_t permit_batch_lines = 2000;  // most claims, and most grants, in one call

@@ -34,14 +34,19 @@ void JobSlots::enter(Entry& entry, std::string_view queue, std::string_view key,
   RINGSIDE_ASSERT(entry.state_ == State::outside);
   entry.queue_ = queue;
   entry.queue_and_key_.assign(queue).append(" ").append(key);
-  if (keys_.waiting() + queues_of_keys_.waiting() + slots_.waiting() >= limits::jobs_waiting &&
+  if (keys_.waiting() + places_.waiting() + slots_.waiting() >= limits::jobs_waiting &&
       (slots_.waiting(queue) > 0 || keys_.running(entry.queue_and_key_) > 0))
     return;
   if (!keys_.try_acquire(entry.queue_and_key_)) {
     entry.state_ = State::behind_key;
     entry.ticket_ = keys_.push(entry.queue_and_key_, &entry);
-  } else if (pass_other_queues(entry)) {
-    slots_.try_acquire(entry.queue_) ? start(entry, now) : queue_for_slot(entry);
+  } else if (places_.running(key) == places_per_key) {
+    (void)take_place(entry);
+  } else if (slots_.try_acquire(entry.queue_)) {
+    (void)take_place(entry);
+    start(entry, now);
+  } else {
+    queue_for_slot(entry);
   }
 }
 
@@ -49,7 +54,7 @@ void JobSlots::leave(Entry& entry, Instant now) {
   switch (std::exchange(entry.state_, State::outside)) {
     case State::outside: return;
     case State::behind_key: return keys_.remove(entry.ticket_);
-    case State::behind_queues: queues_of_keys_.remove(entry.ticket_); return admit_next_of_queue(entry);
+    case State::behind_queues: places_.remove(entry.ticket_); break;
     case State::queued: slots_.remove(entry.ticket_); break;
     case State::slow: --slow_; break;
     case State::running:
@@ -63,28 +68,33 @@ void JobSlots::leave(Entry& entry, Instant now) {
 
 void JobSlots::release_key(Entry& entry) {
   if (entry.queue_and_key_.empty()) return;
-  queues_of_keys_.release(entry.key());
-  if (const auto next = queues_of_keys_.pop()) queue_for_slot(**next);
-  admit_next_of_queue(entry);
+  if (std::exchange(entry.has_place_, false)) places_.release(entry.key());
+  if (const auto next = places_.pop()) {
+    (*next)->has_place_ = true;
+    queue_for_slot(**next);
+  }
+  keys_.release(entry.queue_and_key_);
+  entry.queue_and_key_.clear();
+  if (const auto next = keys_.pop()) queue_for_slot(**next);
 }
 
-void JobSlots::admit_next_of_queue(Entry& former) {
-  keys_.release(former.queue_and_key_);
-  former.queue_and_key_.clear();
-  if (const auto next = keys_.pop(); next && pass_other_queues(**next)) queue_for_slot(**next);
-}
-
-bool JobSlots::pass_other_queues(Entry& entry) {
-  if (queues_of_keys_.try_acquire(entry.key())) return true;
+bool JobSlots::take_place(Entry& entry) {
+  entry.has_place_ = entry.has_place_ || places_.try_acquire(entry.key());
+  if (entry.has_place_) return true;
   entry.state_ = State::behind_queues;
-  entry.ticket_ = queues_of_keys_.push(entry.key(), &entry);
+  entry.ticket_ = places_.push(entry.key(), &entry);
   return false;
 }
 
 JobSlots::Entry* JobSlots::start_next(Instant now) {
-  Entry* const next = slots_.pop().value_or(nullptr);
-  if (next != nullptr) start(*next, now);
-  return next;
+  while (Entry* const next = slots_.pop().value_or(nullptr)) {
+    if (take_place(*next)) {
+      start(*next, now);
+      return next;
+    }
+    slots_.release(next->queue_);
+  }
+  return nullptr;
 }
 
 Instant JobSlots::reclaim(Entry& entry, Instant now) {

@@ -3,7 +3,7 @@
 //
 // A delivery is the request that carries a stored message to its receiving key. It waits here before it asks for its
 // key's turn, so a waiting job never blocks the key's requests. Queues share the slots fairly. Each key competes with
-// only one delivery per queue and two in all, because any further ones would hold a slot just to wait for that key.
+// only one delivery per queue, and only two of its deliveries get slots, because any further ones would hold a slot just to wait for that key.
 #pragma once
 
 #include <boost/intrusive/list.hpp>
@@ -46,6 +46,7 @@ class JobSlots {
 
     std::string queue_, queue_and_key_;
     FairQueue<Entry*>::Ticket ticket_{};  // its place in the FairQueue in which it waits
+    bool has_place_ = false;              // in places_
     Instant began_{};
   };
 
@@ -69,12 +70,16 @@ class JobSlots {
 
  private:
   void start(Entry&, Instant now);
-  [[nodiscard]] bool pass_other_queues(Entry&);  // false: it has to wait for them
+  [[nodiscard]] bool take_place(Entry&);  // false: it now waits for the other queues of its key
   void queue_for_slot(Entry&);
-  void admit_next_of_queue(Entry& former);
 
-  // An entry passes these in order. Their flows are pairs of a queue and a key, keys, and queues.
-  FairQueue<Entry*> keys_{{.per_flow = 1}}, queues_of_keys_{{.per_flow = 2}}, slots_;
+  static constexpr std::size_t places_per_key = 2;
+
+  FairQueue<Entry*> keys_{{.per_flow = 1}};  // its flows are pairs of a queue and a key
+  FairQueue<Entry*> slots_;
+  // An entry only asks for a place at its key once it can have a slot. Otherwise, entries that are deep in a backlog would
+  // keep others from an idle key.
+  FairQueue<Entry*> places_{{.per_flow = places_per_key}};
   boost::intrusive::list<Entry> running_;  // oldest first
   std::size_t slow_ = 0;
   Instant app_queue_moved_at_{};  // when the oldest delivery last ended after a long time

@@ -8,29 +8,31 @@
 #include <algorithm>
 #include <map>
 
+#include "daemon/keys/receipt.hpp"
 #include "daemon/messages/limits.hpp"
 
 namespace ringside::messages {
 
 class KeyWaits {
  public:
-  [[nodiscard]] Millis limit_for(const std::string& key) const {
-    const auto at = limits_.find(key);
+  [[nodiscard]] Millis limit_for(keys::RepeatId job) const {
+    const auto at = limits_.find(job);
     return at == limits_.end() ? limits::permit_key_wait : at->second;
   }
 
-  [[nodiscard]] bool has_waited_for(const std::string& key) const { return limits_.contains(key); }
+  [[nodiscard]] bool has_waited(keys::RepeatId job) const { return limits_.contains(job); }
 
   // Call when a job returns its permit because the key is busy.
-  void extend(const std::string& key) {
-    const Millis longer = std::min<Millis>(4 * limit_for(key), limits::timeout_max);
-    if (limits_.size() >= limits::busy_keys) limits_.clear();  // cancelled jobs leave their entries behind
-    limits_[key] = longer;
+  void extend(keys::RepeatId job) {
+    const Millis longer = std::min<Millis>(4 * limit_for(job), limits::timeout_max);
+    if (limits_.size() >= limits::remembered_key_waits)
+      limits_.clear();  // cancelled jobs leave their entries behind
+    limits_[job] = longer;
   }
-  void reset(const std::string& key) { limits_.erase(key); }  // call when a job has got the key's turn
+  void reset(keys::RepeatId job) { limits_.erase(job); }  // call when a job has got the key's turn
 
  private:
-  std::map<std::string, Millis> limits_;
+  std::map<keys::RepeatId, Millis> limits_;
 };
 
 }  // namespace ringside::messages

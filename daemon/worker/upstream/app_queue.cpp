@@ -19,6 +19,7 @@ AppSlots::Acquired AppSlots::acquire(Claim& claim, Wakeups& wakeups, bool may_wa
   const bool is_busy_with_other_work = policy_.is_busy_with_other_work();
   claim.wakeups_ = &wakeups;
   claim.ticket_ = policy_.push(claim.workload_, &claim, claim.flow_);
+  grant_free_slots();
   return is_busy_with_other_work ? Acquired::waits_for_other_work : Acquired::waits;
 }
 

@@ -120,10 +120,18 @@ TEST_CASE("a job of another queue doesn't wait until all the calls of a backlog 
   for (const char* caller : {"1", "2", "3", "4", "5"}) (void)slots.push(call, 'c', caller);
   (void)slots.push(job, 'v', "code");
   slots.release(call, "0");
+  std::string started(1, slots.pop().value_or('-'));
   slots.release(job, "export");
-  std::string started;
   while (const auto next = slots.pop()) started += *next;
   CHECK((started == "cv" || started == "vc"));
+}
+
+TEST_CASE("a new queue's job doesn't take the last slot of a small app that makes calls") {
+  Slots slots(4);
+  slots.complete_a_call();
+  slots.start(event, 3);
+  slots.add(job, 1);
+  CHECK_FALSE(slots.pop());
 }
 
 TEST_CASE("the calls of jobs leave the last slot to a request or to a call of their own") {

@@ -149,6 +149,21 @@ TEST_CASE("a job in another queue gets the next slot, and deliveries for one key
   }
 }
 
+TEST_CASE("a key gets two slots however many queues have jobs for it, and only those with a slot count") {
+  Receiver app({.slots = 3, .reserve = 1});
+  auto &first = app.add("export"), &second = app.add("thumbs"), &third = app.add("thumbs");
+  auto &exported = app.add("export", start, "k"), &thumb = app.add("thumbs", start, "k");
+  auto& code = app.add("code", start, "k");
+  REQUIRE(code.state() == State::running);
+  for (auto* ended : {&second, &third}) app.slots.leave(*ended, start);
+  REQUIRE(app.slots.start_next(start) == &thumb);
+  app.slots.leave(first, start);
+  CHECK(app.slots.start_next(start) == nullptr);
+  CHECK((exported.waits_for_key() && app.add("mail", start, "k").waits_for_key()));
+  app.slots.leave(code, start);
+  CHECK(app.slots.start_next(start) == &exported);
+}
+
 TEST_CASE("the deliveries that wait at a receiver are limited, except for a queue's first") {
   Receiver app({.slots = 1});
   while (app.add("export").state() != State::outside) continue;
