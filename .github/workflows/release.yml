@@ -32,6 +32,8 @@ jobs:
       - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
       - uses: actions/checkout@v4
       - run: scripts/dev package
+        env:
+          PUBLISHES_TO_NPM: ${{ secrets.NPM_TOKEN != '' }}
       - uses: actions/upload-artifact@v4
         with:
           name: debian-${{ matrix.debian }}-${{ matrix.arch }}

@@ -78,6 +78,12 @@ Findings read_config_file(const std::string& path, const FileReader& reader) {
             "-c takes the path of a YAML file"}}};
 }
 
+// Members that find each other in a database may be on any host, and the key keeps everyone else out.
+bool is_peer_port_public_by_default(const Config& config) {
+  return has_database(config) && config.join.seeds.empty() && authenticates_peers(config) &&
+         config.security.tls.plain == PlainPeers::refuse;
+}
+
 }  // namespace
 
 std::string Origin::to_string() const {
@@ -105,9 +111,7 @@ Result<Loaded, std::vector<Problem>> load(std::span<const std::string> arguments
     config.drain.notice = limits::ingress_notice;
   if (!config.ingress.hosts.empty() && loader.loaded.origin_of("app.origin").source == Source::built_in)
     config.app.origin = origin_from_hosts(config.ingress.hosts);
-  // Members that find each other in a database may be on any host, and the key keeps everyone else out.
-  if (has_database(config) && config.join.seeds.empty() && authenticates_peers(config) &&
-      config.security.tls.plain == PlainPeers::refuse &&
+  if (is_peer_port_public_by_default(config) &&
       loader.loaded.origin_of("listen.peer").source == Source::built_in)
     config.listen.peer.replace(0, config.listen.peer.find(':'), "0.0.0.0");
   return std::move(loader.loaded);
@@ -137,6 +141,18 @@ Result<Loaded, std::vector<Problem>> with_reloadable_options(const Loaded& in_fo
     merged.origins[i] = wanted.origins[i];
   }
   auto problems = find_conflicts(merged, {});
+  // A flag may hold the default too, because that is how `ringside run` passes it on.
+  const Source peer_source = in_force.origin_of("listen.peer").source;
+  if (is_peer_port_public_by_default(in_force.config) &&
+      merged.config.security.tls.plain != PlainPeers::refuse &&
+      in_force.config.listen.peer.starts_with("0.0.0.0:") &&
+      (peer_source == Source::built_in || peer_source == Source::flag)) {
+    const Origin& origin = wanted.origin_of("security.tls.plain");
+    problems.push_back({origin.name, origin.line, origin.column, "security.tls.plain",
+                        "this would let other machines connect to listen.peer (" +
+                            in_force.config.listen.peer + ") without a key or certificate",
+                        "set listen.peer to the address that you want, and restart this member"});
+  }
   if (problems.empty()) return merged;
   for (auto& problem : problems)
     problem.suggestion += std::string(problem.suggestion.empty() ? "" : "; ") +

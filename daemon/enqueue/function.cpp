@@ -90,7 +90,8 @@ BEGIN
 END
 )sql";
 
-// The numbers start at the current time, so that they follow those in a backup of an older store.
+// The numbers start at the current time, so that they are unlikely to repeat those of another store. The store finds
+// the sequence by its name (store/postgres_functions.hpp).
 constexpr std::string_view sequence_sql = R"sql(DO $$ BEGIN
   EXECUTE format('CREATE SEQUENCE IF NOT EXISTS %s.ringside_enqueued_numbers START %s', {schema_text},
                  floor(extract(epoch FROM clock_timestamp()) * 1000000)::bigint);

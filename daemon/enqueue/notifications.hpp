@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "daemon/base/text.hpp"
+#include "daemon/obs/log.hpp"
 #include "daemon/store/store.hpp"
 
 namespace ringside::enqueue {
@@ -38,7 +39,9 @@ class Notifications {
     if (listens) add(ring::all_slices);
   }
   void on_notification(std::string_view payload) {
-    add(ring::Slices().set(static_cast<std::size_t>(integer_or(payload, 0)) % ring::slice_count));
+    const std::size_t slice = static_cast<std::size_t>(integer_or(payload, 0)) % ring::slice_count;
+    obs::log(obs::Level::debug, "enqueue_notified", {{"slice", slice}});
+    add(ring::Slices().set(slice));
   }
   void add(const ring::Slices& slices) {
     std::unique_lock lock(mutex_);

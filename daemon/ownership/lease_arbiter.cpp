@@ -37,6 +37,13 @@ bool has_new_owner(const GossipView& before, const GossipView& after) {
   });
 }
 
+// Whether the row belongs to another process that hasn't joined yet (admission.hpp). Its address may be a loopback
+// address of another host, so what we find at that address says nothing about it, and the row has to expire. Removing
+// it early would let the applicant's neighbors mistake it for the member that has the same address.
+bool is_other_applicant(const Presence& row, const std::string& own_id) {
+  return row.application != Application::none && row.id != own_id + "-applicant";
+}
+
 }  // namespace
 
 // --- gossip
@@ -82,7 +89,7 @@ void LeaseArbiter::on_proof_of_death(const std::string& address) {
   if (!gossip_view_.has_joined) return;
   lost_members_[address] = {beat_, true};
   for (auto& [id, each] : watched_rows_)
-    if (each.row.address == address) each.refuses_connections = true;
+    if (each.row.address == address && !is_other_applicant(each.row, id_)) each.refuses_connections = true;
   is_urgent_ = true;
 }
 
@@ -326,6 +333,7 @@ void LeaseArbiter::update_watched_rows(Instant now, const std::vector<Presence>&
     }
     if (row.address == gossip_view_.self.address)
       each.refuses_connections = each.is_probed = true;  // an earlier process at this member's address
+    if (is_other_applicant(row, id_)) each.refuses_connections = false;
 
     const auto status = status_of(row);
     if (status == GossipView::Status::heard && !each.was_lost) {

@@ -138,7 +138,8 @@ Answer<void> write_identity(Tables& to, const Identity& identity) {
 
 // Validates the target and creates its missing tables. A target without keys has no earlier contents to fall
 // back on if the copy fails, so it is marked as unfinished.
-Answer<void> prepare_target(const Tables& from, Tables& to, Identity target_identity, bool replaces) {
+Answer<void> prepare_target(const Schema& schema, const Tables& from, Tables& to, Identity target_identity,
+                            bool replaces) {
   const std::string& app = from.has.identity->app;
   if (!app.empty() && !target_identity.app.empty() && app != target_identity.app)
     return Failure{from.where + " has the state of the app " + quote(app) + ", and " + to.where +
@@ -146,10 +147,15 @@ Answer<void> prepare_target(const Tables& from, Tables& to, Identity target_iden
                    "; nothing was copied. Use a store of " + quote(app) + ", or a new one"};
   if (auto done = run_each(to, to.missing); !done) return done;
   bool has_keys = false;
-  auto done = to.run("SELECT 1 FROM " + keys_of_apps + " LIMIT 1", [&](const ResultRow&) {
-    has_keys = true;
-    return Answer<void>();
-  });
+  const auto look_in = [&](const std::string& rows) {
+    return to.run("SELECT 1 FROM " + rows + " LIMIT 1", [&](const ResultRow&) {
+      has_keys = true;
+      return Answer<void>();
+    });
+  };
+  auto done = look_in(keys_of_apps);
+  for (const TableSchema* each : schema.tables)
+    if (done && each->is_written_by_apps) done = look_in(std::string(each->name));
   if (done && has_keys && !replaces)
     return Failure{to.where + " already has state, so nothing was copied; use --replace to overwrite it"};
   if (done && has_keys && app != target_identity.app)
@@ -218,17 +224,20 @@ Answer<Copied> copy(const Options& from, const Options& to, bool replaces,
   const auto target = open_tables(to, Tables::Use::replace);
   if (!target) return target.error();
   Identity identity = (*target)->has.identity.value_or(Identity{new_id(), plain_format, {}});
-  if (auto ready = prepare_target(**source, **target, identity, replaces); !ready)
+  const Schema& schema = *to.schema;
+  if (auto ready = prepare_target(schema, **source, **target, identity, replaces); !ready)
     return std::move(ready).error();
 
-  const Schema& schema = *to.schema;
-  for (const TableSchema* each : schema.tables)
+  for (const TableSchema* each : schema.tables) {
+    if (each->is_written_by_apps && !replaces) continue;  // an app may have committed a row since the check
     if (auto emptied =
             (*target)->run("DELETE FROM " + (each == &schema.state ? keys_of_apps : std::string(each->name)));
         !emptied)
       return std::move(emptied).error();
+  }
   const auto copied = copy_rows(schema, **source, **target, on_progress);
   if (!copied) return copied;
+  if (auto advanced = (*target)->advance_sequences(); !advanced) return std::move(advanced).error();
   const Identity& original = *(*source)->has.identity;
   if (identity.app.empty()) identity.app = original.app;
   for (const auto& [column, text] : original.lists) identity.lists[column] += text;

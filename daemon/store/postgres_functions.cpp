@@ -4,7 +4,9 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
+#include <cassert>
 
 namespace ringside::store {
 namespace {
@@ -26,13 +28,18 @@ struct FoundFunction {
   std::optional<std::string> stored_body;  // nullopt: the function doesn't exist
   std::vector<std::string>
       grantees;  // the roles other than its owner that may call it, as identifiers or PUBLIC
+  std::string table{}, sequence{};  // the table that it writes and the sequence for its rows, with the schema
+  std::string table_owner{};        // as an identifier
+  bool has_other_owner = false;     // the function or the sequence doesn't belong to table_owner
 
   [[nodiscard]] bool is_current() const { return stored_body == body; }
 };
 
 // Returns nullopt on error.
-std::optional<FoundFunction> read_function(PgConnection& connection, const Function& function,
-                                           const std::string& store_id) {
+std::optional<FoundFunction> read_function(PgConnection& connection, const PartTables& feature,
+                                           const Function& function, const std::string& store_id) {
+  const auto table = std::ranges::find_if(feature.tables, &TableSchema::is_written_by_apps);
+  assert(table != feature.tables.end());
   const std::string types = "(" + std::string(function.argument_types) + ")";
   const PgRows rows = connection.ask(
       R"(SELECT schema, quote_literal(schema), prosrc, CASE grantee WHEN 0 THEN 'PUBLIC' ELSE CAST(CAST(grantee AS regrole) AS text) END
@@ -54,27 +61,57 @@ std::optional<FoundFunction> read_function(PgConnection& connection, const Funct
   if (!rows.is_null(0, 2)) found.stored_body = rows.text(0, 2);
   for (int i = 0; i < rows.size(); ++i)
     if (!rows.is_null(i, 3)) found.grantees.emplace_back(rows.text(i, 3));
+
+  found.table = std::string(rows.text(0, 0)) + "." + std::string((*table)->name);
+  found.sequence = found.table + "_numbers";
+  const PgRows owners = connection.ask(
+      R"(SELECT CAST(CAST(relowner AS regrole) AS text),
+                relowner <> ANY (SELECT proowner FROM pg_proc WHERE oid = to_regprocedure($2)
+                                 UNION ALL SELECT relowner FROM pg_class WHERE oid = to_regclass($3)) OR NULL
+         FROM pg_class WHERE oid = to_regclass($1))",
+      PgParameters::of(found.table, found.signature, found.sequence));
+  if (!owners) return std::nullopt;
+  if (owners.size() > 0) {
+    found.table_owner = owners.text(0, 0);
+    found.has_other_owner = !owners.is_null(0, 1);
+  }
   return found;
+}
+
+// Returns false on error. These are two statements, because on Citus only the coordinator has the sequence.
+bool advance_sequence(PgConnection& connection, const FoundFunction& found) {
+  const PgRows last = connection.ask("SELECT CAST(max(number) AS text) FROM " + found.table);
+  if (!last || last.is_null(0, 0)) return static_cast<bool>(last);
+  const std::string number(last.text(0, 0));
+  return static_cast<bool>(connection.ask("SELECT setval(to_regclass($1), " + number + ") FROM " +
+                                              found.sequence + " WHERE last_value <= " + number,
+                                          PgParameters::of(found.sequence)));
 }
 
 // One transaction, so that the function is never visible with its default privileges. After an error, the
 // connection has rolled it back.
-void install_function(PgConnection& connection, const Function& function, const std::string& store_id) {
+void install_function(PgConnection& connection, const PartTables& feature, const Function& function,
+                      const std::string& store_id) {
   connection.send("BEGIN");
   connection.send(std::string("SET LOCAL lock_timeout = '") + longest_lock_wait + "'");
   connection.send("SET LOCAL idle_in_transaction_session_timeout = '10s'");
   connection.send("SET LOCAL citus.enable_ddl_propagation = off");  // only the coordinator gets the function
   // One member at a time. The first argument is "func" in ASCII.
   if (!connection.ask("SELECT pg_advisory_xact_lock(1718972003, hashtext(current_schema()))")) return;
-  const auto before = read_function(connection, function, store_id);
+  const auto before = read_function(connection, feature, function, store_id);
   if (!before) return;
   if (!before->setup.empty()) connection.send(before->setup);
   connection.send("CREATE OR REPLACE FUNCTION " + before->name + std::string(function.declaration) +
                   " LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp"
                   " SET standard_conforming_strings = on AS $ringside$" +
                   before->body + "$ringside$");
-  const auto after = connection.results() ? read_function(connection, function, store_id) : std::nullopt;
+  // The function runs with its owner's privileges, and so do the table's triggers, which the table's owner controls.
+  connection.send("ALTER FUNCTION " + before->signature + " OWNER TO " + before->table_owner);
+  connection.send("ALTER SEQUENCE " + before->sequence + " OWNER TO " + before->table_owner);
+  const auto after =
+      connection.results() ? read_function(connection, feature, function, store_id) : std::nullopt;
   if (!after) return;
+  if (!before->stored_body && !advance_sequence(connection, *after)) return;  // the store may be a copy
   // Anyone may call a new function, and ALTER DEFAULT PRIVILEGES can name further roles, as some hosted databases do
   // for their anonymous users.
   if (!before->stored_body)
@@ -130,9 +167,21 @@ Answer<void> install_functions(PgConnection& connection, const Schema& schema, c
   if (!connection.is_postgres()) return {};
   for (const PartTables* feature : schema.parts)
     for (const Function& function : feature->functions) {
-      if (const auto found = read_function(connection, function, store_id); found && !found->is_current())
-        install_function(connection, function, store_id);
+      if (const auto found = read_function(connection, *feature, function, store_id);
+          found && (!found->is_current() || found->has_other_owner))
+        install_function(connection, *feature, function, store_id);
       if (!connection.is_open()) return connection.failure();
+    }
+  return {};
+}
+
+Answer<void> advance_sequences(PgConnection& connection, const Schema& schema) {
+  if (!connection.is_postgres()) return {};
+  for (const PartTables* feature : schema.parts)
+    for (const Function& function : feature->functions) {
+      const auto found = read_function(connection, *feature, function, "");
+      if (!found || (found->stored_body && !advance_sequence(connection, *found)))
+        return connection.failure();
     }
   return {};
 }
@@ -142,7 +191,7 @@ Answer<void> check_functions(PgConnection& connection, const Schema& schema, con
   if (!connection.is_postgres()) return {};
   for (const PartTables* feature : schema.parts)
     for (const Function& function : feature->functions) {
-      const auto found = read_function(connection, function, store_id);
+      const auto found = read_function(connection, *feature, function, store_id);
       if (!found) return connection.failure();
       const std::string subject = "the function " + found->signature;
       if (!found->is_current())
@@ -152,6 +201,11 @@ Answer<void> check_functions(PgConnection& connection, const Schema& schema, con
                                 "; if your app calls it, run this command with --write as the tables' owner, "
                                 "who needs CREATE "
                                 "on the schema and USAGE on the language plpgsql"});
+      if (found->has_other_owner)
+        findings.push_back(
+            {Finding::Level::warning, subject + " or its sequence does not belong to " + found->table_owner +
+                                          ", who owns " + found->table +
+                                          "; run this command with --write as a superuser to correct that"});
       if (found->stored_body && std::ranges::count(found->grantees, "PUBLIC") > 0)
         findings.push_back(
             {Finding::Level::warning, "every user of the database may call " + subject +

@@ -8,7 +8,12 @@ namespace ringside::store {
 
 // Creates the functions that are missing, and replaces those of another build, which keeps their grants. Only a
 // lost connection is a failure, because members don't need the functions. check_functions() reports the rest.
+//
+// A feature with functions has one table that apps write through them, whose column `number` comes from the sequence
+// TABLE_numbers. The functions and the sequence get the owner of that table.
 [[nodiscard]] Answer<void> install_functions(PgConnection&, const Schema&, const std::string& store_id);
+// Moves each of those sequences past the numbers in its table, which may have been copied from another store.
+[[nodiscard]] Answer<void> advance_sequences(PgConnection&, const Schema&);
 // Adds a warning for each function that is missing, outdated or open to all users.
 [[nodiscard]] Answer<void> check_functions(PgConnection&, const Schema&, const std::string& store_id,
                                            std::vector<Finding>&);

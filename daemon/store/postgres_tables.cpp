@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "daemon/base/limits.hpp"
+#include "daemon/store/postgres_functions.hpp"
 #include "daemon/store/postgres_rows.hpp"
 #include "daemon/store/postgres_session.hpp"
 #include "daemon/store/tables.hpp"
@@ -74,6 +75,8 @@ class PgTables final : public Tables {
     if (!has.identity || has.identity->format != distributed_format) return {};
     return change_marker_constraint(connection_, has.identity->id, generation);
   }
+
+  Answer<void> advance_sequences() override { return store::advance_sequences(connection_, schema_); }
 
   Answer<void> commit_and_continue() override {
     const auto done = commit();

@@ -25,6 +25,8 @@ class Tables {
   // Publishes a new generation (the number that changes with each copy or restore) to the servers that have
   // no ringside_store table (the Citus workers).
   virtual Answer<void> announce(keys::Generation) = 0;
+  // Makes the rows that apps write from now on follow those that were inserted. Apps can't write to a file.
+  virtual Answer<void> advance_sequences() { return {}; }
   virtual Answer<void> commit_and_continue() = 0;  // only for Use::replace
   virtual Answer<void> commit() = 0;               // for Use::read: fails unless all reads saw one snapshot
 

@@ -7,6 +7,7 @@ All of them hold the files of portable_tree. Only a build on Debian 12 is old en
 import base64
 import hashlib
 import json
+import os
 import pathlib
 import platform
 import re
@@ -89,12 +90,16 @@ def write_npm_package(folder, name, fields, files):
 
 
 def write_npm_packages(tree, machine, folder):
-    """Users install the main package, and npm picks the optional dependency that fits their machine."""
+    """From the registry, users install the main package, and npm picks the optional dependency that fits their machine.
+
+    Only a build that will be published there names those dependencies. Otherwise npm would fetch whatever someone else has registered.
+    """
     processor = NPM_PROCESSORS[machine]
     write_npm_package(folder, f"{NAME}-linux-{processor}", {"os": ["linux"], "cpu": [processor], "libc": ["glibc"], "preferUnplugged": True},
                       files_in(tree / "bin", "package/bin") | files_in(tree / "libexec", "package/libexec") | licences(tree, "package"))
     builds = {f"{NAME}-linux-{each}": VERSION for each in NPM_PROCESSORS.values()}
-    write_npm_package(folder, NAME, {"bin": {"ringside": "ringside"}, "optionalDependencies": builds},
+    dependencies = {"optionalDependencies": builds} if os.environ.get("PUBLISHES_TO_NPM") == "true" else {}
+    write_npm_package(folder, NAME, {"bin": {"ringside": "ringside"}, **dependencies},
                       {"package/ringside": ROOT / "config/npm/ringside", "package/LICENSE": ROOT / "LICENSE"})
 
 

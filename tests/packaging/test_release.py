@@ -5,9 +5,11 @@ import pathlib
 import re
 import shutil
 import sys
+import tarfile
 import tempfile
 import tomllib
 import unittest
+import unittest.mock
 
 import pytest
 
@@ -118,6 +120,17 @@ class Names(unittest.TestCase):
         for library in (tomllib.loads((clients / "python" / "pyproject.toml").read_text(encoding="utf-8"))["project"],
                         json.loads((clients / "javascript" / "package.json").read_text(encoding="utf-8"))):
             self.assertEqual((library["name"], library["version"]), ("ringside-sdk", packages.VERSION))
+
+    def test_the_npm_command_only_depends_on_names_in_the_registry_if_it_will_be_published(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (documents := folder / "share/doc/ringside").mkdir(parents=True)
+        for name in "LICENSE", "yaml-cpp.copyright":
+            (documents / name).touch()
+        for publishes, expected in ("", []), ("false", []), ("true", ["ringside-bin-linux-x64", "ringside-bin-linux-arm64"]):
+            with unittest.mock.patch.dict(os.environ, PUBLISHES_TO_NPM=publishes):
+                packages.write_npm_packages(folder, "x86_64", folder)
+            with tarfile.open(folder / f"ringside-bin-{packages.VERSION}.tgz") as tar:
+                self.assertEqual(list(json.load(tar.extractfile("package/package.json")).get("optionalDependencies", [])), expected)
 
     def test_no_document_installs_one_of_our_packages_from_a_registry(self):
         """`ringside` is someone else's package. Allow ringside-bin and ringside-sdk here once they have been published."""

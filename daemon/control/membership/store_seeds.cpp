@@ -9,6 +9,8 @@
 namespace ringside::control {
 
 void StoreSeeds::update(ownership::Admission::Verdict verdict, ownership::AddressBook unheard) {
+  // With join.alone a member joins without being admitted, and its last verdict then goes out of date.
+  if (plane_.view->has_joined) verdict.to_contact.clear();
   unheard.insert(verdict.to_contact.begin(), verdict.to_contact.end());
   if (verdict == verdict_ && unheard == to_contact_) return;
   const bool is_first = !verdict_.has_read;
@@ -49,7 +51,9 @@ std::string StoreSeeds::name_at(const std::string& address) const {
 }
 
 std::string StoreSeeds::obstacle() const {
-  if (verdict_.is_admitted || plane_.config.join.alone) return "";
+  // Even join.alone waits for the first read, because that starts gossip, and an applicant that has joined
+  // reads no more.
+  if (verdict_.is_admitted || (plane_.config.join.alone && verdict_.has_read)) return "";
   if (!verdict_.waits_for)
     return "this node is looking for other members in the store (state.store)" +
            (plane_.store.trouble.empty() ? "; try again in a moment" : ": " + plane_.store.trouble);

@@ -287,6 +287,68 @@ class Stores(Database, OwnMembers):
         self.a.daemon.kill(15)
         self.assertEqual(self.a.daemon.wait(WAIT_SECONDS), 0)
 
+    def test_a_commit_notifies_the_member_of_the_keys_slice(self):
+        self.start("a", "--observability-log-level", "debug", store=self.store)
+        self.server.sql(send("first"))
+        [listener] = self.wait(self.listeners, "the member listens")
+        self.wait(lambda: self.server.sql(f"SELECT state FROM pg_stat_activity WHERE pid = {listener}") == "idle", "its LISTEN has committed")
+        self.server.sql(f"{send('k')}; {send('other')}")
+        self.wait(lambda: len(logged(self.a, "enqueue_notified")) >= 2, "the notifications arrive")
+        self.assertEqual([line.rpartition("slice=")[2] for line in logged(self.a, "enqueue_notified")],
+                         [str(slice_of(key)) for key in ("k", "other")])
+
+    def test_a_copy_without_replace_refuses_a_store_that_only_has_enqueued_jobs(self):
+        self.command("check", "--write", self.store)
+        self.command("copy", self.store, backup := f"file:{self.folder}/backup.db")
+        self.server.sql(send("k", 1))
+        code, out, err = run("state", "copy", backup, self.store, timeout=WAIT_SECONDS)
+        self.assertEqual((code, self.enqueued()), (1, 1), out + err)
+        self.assertIn("already has state", err)
+
+    def test_new_jobs_follow_restored_ones_that_have_higher_numbers(self):
+        self.command("check", "--write", self.store)
+        self.server.sql(f"SELECT setval('ringside_enqueued_numbers', {2 ** 60}); {send('k', 1)}")
+        self.command("copy", self.store, backup := f"file:{self.folder}/backup.db")
+        for change in "SELECT setval('ringside_enqueued_numbers', 1)", "DROP FUNCTION ringside_send; DROP SEQUENCE ringside_enqueued_numbers":
+            with self.subTest(change):
+                self.server.sql(change)
+                self.command("copy", "--replace", backup, self.store)
+                self.command("check", "--write", self.store)
+                self.server.sql(send("k", 2))
+                self.assertEqual(self.server.sql("SELECT body FROM ringside_enqueued ORDER BY number").split(), [r"\x31", r"\x32"])
+
+    @not_on_citus
+    def test_the_function_and_its_sequence_get_the_owner_of_the_table(self):
+        self.command("check", "--write", self.store)
+        self.server.sql("CREATE ROLE member; ALTER TABLE ringside_enqueued OWNER TO member")
+        self.assertIn("does not belong to member", self.command("check", self.store))
+        for change in "SELECT", "DROP FUNCTION ringside_send; DROP SEQUENCE ringside_enqueued_numbers":
+            self.server.sql(change)
+            self.assertNotIn("ringside_send", self.command("check", "--write", self.store))
+            self.assertEqual(self.server.sql("""SELECT proowner::regrole, relowner::regrole FROM pg_proc, pg_class
+                                                WHERE proname = 'ringside_send' AND relname = 'ringside_enqueued_numbers'"""), "member|member")
+            self.server.sql(send("k", 1))
+
+    @not_on_citus
+    def test_a_member_with_join_alone_finds_the_others_although_its_first_read_fails(self):
+        hosts = [self.add(name, "--join-alone", store=self.store) for name in "ab"]
+        self.command("check", "--write", self.store)
+        with self.session() as execute:
+            self.assertEqual(execute("BEGIN; LOCK TABLE ringside_members IN EXCLUSIVE MODE"), "")
+            for host in hosts:
+                host.start_daemon()
+            ended = set()
+
+            def end_waiting_statements():
+                ended.update(self.server.sql("""SELECT pid, pg_terminate_backend(pid) FROM pg_locks
+                                                WHERE NOT granted AND relation = 'ringside_members'::regclass""").split())
+                return len(ended) >= 6
+
+            self.wait(end_waiting_statements, "the members have failed to write their rows")
+        for host in hosts:
+            self.cluster.wait_ready(host)
+        self.cluster.wait_agreed()
+
     def test_two_clusters_on_one_store_import_each_job_once(self):
         """Both own every key, as the two sides of a network partition do."""
         hosts = [self.add(name, "--cluster", name, store=self.store) for name in "ab"]

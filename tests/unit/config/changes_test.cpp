@@ -47,4 +47,28 @@ TEST_CASE("API tokens can be removed only together with the listener that other 
   CHECK_THAT(render_problems(mix.error()), Catch::Contains("keeps its old value until a restart"));
 }
 
+TEST_CASE("a reload can't allow plaintext on a peer port that is only public by default") {
+  const std::string plain = GENERATE("accept", "dial");
+  const auto reload = [&](const std::string& listen, const std::vector<std::string>& flags) {
+    const auto with = [&](const std::string& mode) {
+      std::vector<std::string> arguments{"-c", "r.yaml"};
+      arguments.insert(arguments.end(), flags.begin(), flags.end());
+      const auto loaded = load(arguments, {}, [&](const std::string&) {
+        return listen +
+               "state: {store: 'postgres://db/shop'}\nsecurity: {cluster_key_file: /k, tls: {plain: " + mode +
+               "}}\n";
+      });
+      REQUIRE(loaded.has_value());
+      return *loaded;
+    };
+    return with_reloadable_options(with("refuse"), with(plain));
+  };
+  for (const auto& refused : {reload("", {}), reload("", {"--listen-peer", "0.0.0.0:7603"})}) {
+    REQUIRE_FALSE(refused.has_value());
+    CHECK_THAT(render_problems(refused.error()), Catch::Contains("without a key or certificate"));
+  }
+  CHECK(reload("listen: {peer: 0.0.0.0:7601}\n", {}).has_value());
+  CHECK(reload("", {"--listen-peer", "127.0.0.1:7603"}).has_value());
+}
+
 }  // namespace changes_test

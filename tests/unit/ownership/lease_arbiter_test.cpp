@@ -480,4 +480,25 @@ TEST_CASE("a member gives way only while it alone lacks the store") {
   CHECK((world.serving() == "ab" && world.confirms('a')));
 }
 
+TEST_CASE("another process's applicant row stays until it expires, whatever is at its address") {
+  const std::string address = GENERATE("a", "x");  // the member's own, or one that refuses connections
+  World world("");
+  world.rows.push_back({{"shop", "a", "a"}, "a-applicant", 1});
+  world.rows.push_back({{"shop", "b", address}, "b-applicant", 1});
+  world.rows[0].application = Application::admitted;
+  world.rows[1].application = Application::waits;
+  const auto has_row = [&](const std::string& id) {
+    return std::ranges::count(world.rows, id, &Presence::id) > 0;
+  };
+  world.start("a");
+  world.pass(100ms);
+  world.at('a').arbiter.on_proof_of_death("x");
+  world.pass(2s);
+  CHECK_FALSE(has_row("a-applicant"));
+  CHECK(has_row("b-applicant"));
+  CHECK(world.serving() == "a");
+  world.pass(10s);
+  CHECK_FALSE(has_row("b-applicant"));
+}
+
 }  // namespace ringside::lease_arbiter_test
