@@ -76,7 +76,8 @@ void ArbiterDriver::on_view() {
     if (row.address == view.address) continue;
     const auto status = gossip_status_of(row);
     const bool has_store = swim::label_of(row.labels, swim::store_label) == plane_.store.id;
-    next.peers[row.address] = {status, has_store && reachable(row.status)};
+    next.peers[row.address] = {status, has_store && reachable(row.status),
+                               std::string(swim::label_of(row.labels, ringpop::identity_label))};
     // Keys that are pinned to a member move when it becomes absent or returns, even if the ring doesn't
     // change.
     constexpr auto absent = ownership::GossipView::Status::absent;

@@ -98,7 +98,10 @@ void Admission::update_watched_rows(Instant now, const std::vector<Presence>& ro
 
 GossipView::Status Admission::status_of(const Presence& row) const {
   const auto peer = gossip_view_->peers.find(row.address);
-  return peer == gossip_view_->peers.end() ? GossipView::Status::absent : peer->second.status;
+  // Hosts can have the same address in different networks, such as a loopback address.
+  const bool is_known =
+      peer != gossip_view_->peers.end() && (peer->second.name.empty() || peer->second.name == row.name);
+  return is_known ? peer->second.status : GossipView::Status::absent;
 }
 
 // If an applicant has the same address as an admitted row, gossip may only know the applicant. The other row

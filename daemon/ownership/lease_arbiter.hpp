@@ -39,6 +39,7 @@ struct GossipView {
   struct Peer {
     Status status = Status::heard;
     bool should_have_row = false;  // the member is in the ring and uses the store, so it should have a row
+    std::string name{};            // empty: unknown
   };
 
   MemberRecord self{};

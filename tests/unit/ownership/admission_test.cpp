@@ -116,6 +116,17 @@ TEST_CASE("an applicant waits for a running member that it can't reach, and join
   CHECK(world.admitted() == "a");
 }
 
+TEST_CASE("a peer with a running member's address but another name doesn't stand for that member") {
+  World world;
+  world.add_lease("x", "loopback");
+  world.renewing = "x";
+  auto& one = world.start("a");
+  one.gossip_view.peers["loopback"] = {.name = "b"};
+  one.admission.on_gossip(one.gossip_view);
+  world.pass(1min);
+  CHECK(world.admitted() == "");
+}
+
 TEST_CASE("a stale row holds an applicant up for one lease, which an outage of the store restarts") {
   World world;
   world.add_lease("x", "x");
