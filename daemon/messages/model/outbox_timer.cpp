@@ -282,7 +282,8 @@ void OutboxTimer::ended(const Due& due, DueEnd end, Now now) {
   }
   if (const auto predecessor = unconfirmed_.find(due.after); predecessor != unconfirmed_.end())
     predecessor->second.may_be_followed = end != DueEnd::postponed;
-  if (end == DueEnd::elsewhere) return;
+  // If fire() went on to the key's other queues, it would come back to this one, and so go round them for ever.
+  if (end == DueEnd::elsewhere) return void(has_other_queues_ = false);
   if (end == DueEnd::failed) {
     const keys::RepeatId alarm = message && message->is_alarm() ? message->id : keys::RepeatId();
     const std::int64_t failures = backoff_.alarm == alarm ? backoff_.failures + 1 : 1;

@@ -326,6 +326,17 @@ TEST_CASE("the next message to a receiver starts when the turn of the last one e
   }
 }
 
+TEST_CASE("the timer of a key that another member serves stops, however many queues have messages") {
+  Timers node;
+  node.send(
+      {node.message("a1", {}, "first"), node.message("b1", {}, "second"), node.message("c1", {}, "third")});
+  for (int fired = 0; const auto due = node.begin_check(0s); ++fired) {
+    REQUIRE(fired < 3);
+    node.end_due(*due, messages::DueEnd::elsewhere, node.now);
+  }
+  CHECK(node.size() == 0);
+}
+
 TEST_CASE("a message is not sent before it is stored, and never if its write is refused") {
   Timers node;
   node.send({node.message("a1")});
