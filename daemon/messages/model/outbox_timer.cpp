@@ -58,18 +58,26 @@ void OutboxTimer::stored(Now now) {
   set_for_next_message(now);
 }
 
-// Once a queue has used up the outbox's limit, each of the others can still have one delivery in flight.
+// Once a queue has used up the outbox's limit, each of the others can still have one delivery in flight. The queues of
+// one group could take all of those places, so there are as many again for other groups.
 bool OutboxTimer::has_capacity_in(std::string_view queue) const {
   if (in_flight_.size() + parked_.size() < limits::outbox_in_flight) return true;
+  const auto group_of = [](std::string_view name) {
+    return name.substr(0, name.find(queue_group_separator));
+  };
+  const std::string_view group = group_of(queue);
   std::size_t to_others = 0, of_queue = 0;
+  bool has_group = false;
   for (const MessagePtr& each : in_flight_) {
     if (each->receiver == key().name) continue;
     ++to_others;
     of_queue += each->queue == queue;
+    has_group = has_group || group_of(each->queue) == group;
   }
   const auto parked = static_cast<std::size_t>(std::ranges::count(parked_, queue, &Message::queue));
   to_others += parked;
-  return to_others < limits::outbox_in_flight + (of_queue + parked == 0 ? limits::queue_reserve : 0);
+  const std::size_t reserves = of_queue + parked > 0 ? 0 : has_group ? 1 : 2;
+  return to_others < limits::outbox_in_flight + reserves * limits::queue_reserve;
 }
 
 bool OutboxTimer::has_capacity_for(std::string_view receiver, std::string_view queue) const {

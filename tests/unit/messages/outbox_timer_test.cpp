@@ -488,6 +488,17 @@ TEST_CASE("a queue that has used up an outbox's deliveries leaves one for each o
   CHECK(node.fire_all(0s) == "a1");
 }
 
+TEST_CASE("the queues of one group leave some of an outbox's deliveries for other groups") {
+  Timers node;
+  std::vector<messages::MessageChange> many;
+  for (std::size_t i = 0; i < 3 * limits::outbox_in_flight; ++i)
+    many.push_back(node.message(std::to_string(i) + "x", {}, "export:" + std::to_string(i)));
+  node.send(many);
+  node.fire_all(0s);
+  node.send({node.message("a1", {}, "code")});
+  CHECK(node.fire_all(0s) == "a1");
+}
+
 TEST_CASE("a sweep continues where it has paused") {
   Backlog node;
   const auto pause = node.alarms.begin() + limits::alarms_untried;
