@@ -3,7 +3,6 @@
 #include "daemon/enqueue/worker.hpp"
 #include "daemon/messages/effects.hpp"
 #include "daemon/messages/scheduler.hpp"
-#include "daemon/messages/worker.hpp"
 #include "daemon/worker/state/adapter.hpp"
 
 namespace ringside::enqueue {
@@ -86,7 +85,6 @@ void ImportCall::import_jobs(EnqueuedJobs found) {
 // Takes fewer jobs if they don't all fit. The rest stay in their table, and so keep their order.
 std::optional<keys::Change> ImportCall::change_for(const keys::StateSnapshot& snapshot) {
   const messages::OutboxPtr outbox = messages::outbox_of(snapshot.parts);
-  const messages::Outboxes& outboxes = messages::node_of(context_).outboxes;
   batch_.is_stale = last_import(snapshot.parts) != batch_.rows.read_at;
   for (batch_.taken = batch_.is_stale ? 0 : batch_.messages.size(); batch_.taken > 0; batch_.taken /= 2) {
     keys::Change change;
@@ -94,10 +92,10 @@ std::optional<keys::Change> ImportCall::change_for(const keys::StateSnapshot& sn
       message.is_dead() ? add_dead_letter(change.operations, message)
                         : change.operations.add(MessageChange{.message = message});
       if (message.is_dead() && !message.options().on_dead.empty())
-        messages::add_on_dead_notice(change.operations, outboxes, outbox,
+        messages::add_on_dead_notice(change.operations, outbox,
                                      messages::on_dead_message(request().key, message, context_.rng));
     }
-    if (outboxes.room_for(outbox, change.operations.of<MessageChange>()) != messages::Room::enough) continue;
+    if (!messages::has_room(outbox, change.operations.of<MessageChange>())) continue;
     Import rows = batch_.rows;
     rows.numbers.resize(batch_.taken);
     change.operations.add(std::move(rows));

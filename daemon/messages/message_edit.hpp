@@ -60,9 +60,6 @@ class MessageEdit {
  private:
   [[nodiscard]] std::optional<keys::Change> change_for_send(const keys::StateSnapshot&,
                                                             keys::RepeatId repeat);
-  [[nodiscard]] std::vector<MessagePtr> chosen_in_memory(const OutboxPtr&) const;
-  [[nodiscard]] bool must_unspill(const keys::StateSnapshot&) const;
-  void unspill_chosen();
   void fetch_dead_letters();
   void start_cancel_or_retry(std::optional<DeadMessages>);
   [[nodiscard]] bool must_fetch_dead_letters(const keys::StateSnapshot&) const;
@@ -82,8 +79,6 @@ class MessageEdit {
   Verb verb_{};
   MessageChoice choice_;
   bool needs_dead_letters_ = false;      // the last edit needs dead letters from the store
-  bool needs_unspilling_ = false;        // the last edit lacks messages that may be spilled
-  bool has_unspilled_ = false;           // none of the chosen messages is spilled any more
   std::optional<api::Problem> refusal_;  // why the last edit was rejected
   worker::RowEdit row_edit_;
   worker::StoreQuery query_{context_, on_end_};
