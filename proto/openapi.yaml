@@ -289,7 +289,7 @@ paths:
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
         - {name: after, in: query, schema: {type: string}, description: start the page after this key}
         - {name: values, in: query, schema: {type: boolean}, description: include the values; a page ends early once they exceed 4 MiB. Can't be combined with `answered`}
-        - {name: expired, in: query, schema: {type: boolean}, description: also list expired values that are still in the store}
+        - {name: expired, in: query, schema: {type: boolean}, description: also list expired values that are still in the store and keys that only have jobs from ringside_send}
         - {name: answered, in: query, schema: {type: boolean}, description: "list the keys that have stored responses instead, ignoring erased ones; a key with 10,000 or more erased responses and receipts is listed too"}
       responses:
         "200":

@@ -1,5 +1,7 @@
 #include "daemon/enqueue/call.hpp"
 
+#include <set>
+
 #include "daemon/enqueue/worker.hpp"
 #include "daemon/messages/effects.hpp"
 #include "daemon/messages/scheduler.hpp"
@@ -82,11 +84,40 @@ void ImportCall::import_jobs(EnqueuedJobs found) {
       [this](const worker::RowEdit::End& end) { on_edit_end(end); });
 }
 
-// Takes fewer jobs if they don't all fit. The rest stay in their table, and so keep their order.
 std::optional<keys::Change> ImportCall::change_for(const keys::StateSnapshot& snapshot) {
   const messages::OutboxPtr outbox = messages::outbox_of(snapshot.parts);
+  batch_.taken = 0;
   batch_.is_stale = last_import(snapshot.parts) != batch_.rows.read_at;
-  for (batch_.taken = batch_.is_stale ? 0 : batch_.messages.size(); batch_.taken > 0; batch_.taken /= 2) {
+  if (batch_.is_stale) return std::nullopt;
+  if (auto change = take_first_jobs(outbox)) return change;
+  skip_blocked_jobs(outbox);
+  return take_first_jobs(outbox);
+}
+
+// Leaves only the jobs that may overtake the first one, which doesn't fit. Those are replacements by name, since they
+// take the place of another message. Ordered jobs keep their order, as do jobs with the same name.
+void ImportCall::skip_blocked_jobs(const messages::OutboxPtr& outbox) {
+  std::set<std::string> replaceable;
+  for (const messages::MessagePtr& each : messages::messages_of(outbox))
+    if (!each->name.empty() && each->receiver == request().key) replaceable.insert(each->name);
+  Batch rest{.rows = {batch_.rows.read_at, {}}, .may_have_more = true};
+  bool has_skipped_ordered = false;
+  for (std::size_t i = 0; i < batch_.messages.size(); ++i) {
+    Message& message = batch_.messages[i];
+    if (i > 0 && replaceable.contains(message.name) && !(message.keeps_order && has_skipped_ordered)) {
+      rest.rows.numbers.push_back(batch_.rows.numbers[i]);
+      rest.messages.push_back(std::move(message));
+    } else {
+      has_skipped_ordered = has_skipped_ordered || message.keeps_order;
+      replaceable.erase(message.name);
+    }
+  }
+  batch_ = std::move(rest);
+}
+
+// Takes fewer jobs if they don't all fit. The rest stay in their table, and so keep their order.
+std::optional<keys::Change> ImportCall::take_first_jobs(const messages::OutboxPtr& outbox) {
+  for (batch_.taken = batch_.messages.size(); batch_.taken > 0; batch_.taken /= 2) {
     keys::Change change;
     for (const Message& message : std::span(batch_.messages).first(batch_.taken)) {
       message.is_dead() ? add_dead_letter(change.operations, message)
@@ -107,8 +138,14 @@ std::optional<keys::Change> ImportCall::change_for(const keys::StateSnapshot& sn
 void ImportCall::on_edit_end(const worker::RowEdit::End& end) {
   const Batch batch = std::exchange(batch_, {});
   if (!end) return refuse(end.error());
-  if (batch.taken == 0 && !batch.is_stale)
+  if (batch.taken == 0 && !batch.is_stale) {
+    if (context_.features->get<Worker>().full_outbox_throttle.due(Clock::now()))
+      obs::log(obs::Level::warn, "enqueue_blocked",
+               {{"key", request().key},
+                {"cause", "the key's outbox is full, so jobs from ringside_send are waiting in their table"},
+                {"remedy", "cancel some of its jobs, or spread them over several keys"}});
     return refuse({api::Code::outbox_full, "the key's outbox is full"});
+  }
   for (const Message& message : std::span(batch.messages).first(batch.taken))
     if (message.is_dead())
       context_.features->get<Worker>().log.record_failure(request().key, message, message,

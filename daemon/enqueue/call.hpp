@@ -32,6 +32,8 @@ class ImportCall final : public worker::KeyCall {
 
   void import_jobs(EnqueuedJobs);
   [[nodiscard]] std::optional<keys::Change> change_for(const keys::StateSnapshot&);
+  [[nodiscard]] std::optional<keys::Change> take_first_jobs(const messages::OutboxPtr&);
+  void skip_blocked_jobs(const messages::OutboxPtr&);
   void on_edit_end(const worker::RowEdit::End&);
 
   Batch batch_;

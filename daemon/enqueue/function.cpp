@@ -5,7 +5,9 @@
 #include "daemon/enqueue/function.hpp"
 
 #include "daemon/base/joined.hpp"
+#include "daemon/base/text.hpp"
 #include "daemon/messages/effects.hpp"
+#include "daemon/messages/limits.hpp"
 
 namespace ringside::enqueue {
 namespace {
@@ -24,6 +26,8 @@ DECLARE
   content_type text := CASE WHEN body IS NOT NULL THEN 'application/json' END;
   kind text;
   fault text;
+  seconds numeric;
+  is_time boolean;
 BEGIN
   IF length(key_bytes) <= {key_bytes} AND encoded_key ~ '[^!-$&-~]' THEN
     SELECT string_agg(CASE WHEN byte BETWEEN 33 AND 126 AND byte <> 37 THEN chr(byte)
@@ -44,8 +48,6 @@ BEGIN
         WHEN field <> ALL (string_to_array('{options}', ', ')) THEN 'does not exist; the options are {options}'
         WHEN kind = 'null' THEN NULL
         WHEN field = 'max_attempts' THEN CASE WHEN setting !~ '^[1-9][0-9]{0,17}$' THEN 'must be a whole number, 1 or more' END
-        WHEN field IN ('delay', 'every', 'timeout', 'deadline') AND (setting !~ '[0-9]' OR setting ~ '^[0-9.]*[1-9][0-9.]*$')
-          THEN 'must be a duration with a unit, such as 30s' || CASE WHEN field IN ('delay', 'deadline') THEN ', or a time with a zone' ELSE '' END
         WHEN kind NOT IN ('string', 'number') THEN 'must be a string'
         WHEN field IN ('text', 'base64') THEN CASE WHEN content IS NOT NULL THEN 'is a second body; pass NULL as the body, and use only one of text and base64' END
         WHEN length(convert_to(setting, 'UTF8')) NOT BETWEEN 1 AND {field_bytes} THEN 'must have 1 to {field_bytes} bytes'
@@ -64,8 +66,39 @@ BEGIN
       ELSIF field = 'base64' THEN
         content := decode(setting, 'base64');
         content_type := 'application/octet-stream';
-      ELSIF field IN ('delay', 'every', 'timeout', 'deadline') AND setting ~ '^[0-9]+ (year|mon|day)' THEN
-        effect := effect || jsonb_build_object(field, extract(epoch FROM setting::interval) || 's');  -- an interval as text
+      ELSIF field IN ('delay', 'every', 'timeout', 'deadline') THEN
+        is_time := field IN ('delay', 'deadline') AND setting ~* '^\d{4}-\d\d-\d\d[T ]([01]\d|2[0-3]):\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$';
+        BEGIN
+          IF is_time THEN
+            seconds := extract(epoch FROM setting::timestamptz - clock_timestamp());
+          ELSIF setting ~ '^[+-]?({term})+$' THEN
+            SELECT sum(term[1]::numeric * CASE term[2] WHEN 'ns' THEN 1e-9 WHEN 'ms' THEN 1e-3 WHEN 's' THEN 1 WHEN 'm' THEN 60
+                       WHEN 'h' THEN 3600 WHEN 'd' THEN 86400 WHEN 'w' THEN 604800 WHEN 'y' THEN 31536000 ELSE 1e-6 END)
+              INTO seconds FROM regexp_matches(setting, '{term}', 'g') AS term;
+            IF setting ~ '^-' THEN seconds := -seconds; END IF;
+          ELSIF setting ~ '^[+-]P' THEN
+            seconds := extract(epoch FROM substr(setting, 2)::interval) * (left(setting, 1) || '1')::int;
+          ELSIF setting = '0' OR setting !~ '^[+-]?[0-9.]*$' THEN
+            -- In Python's "-1 day, 23:00:00", the sign applies only to the days.
+            seconds := extract(epoch FROM regexp_replace(setting, ', (?=\d+:)', ' +')::interval);
+          ELSE
+            seconds := NULL;
+          END IF;
+        EXCEPTION WHEN data_exception THEN
+          seconds := NULL;
+        END;
+        fault := format('the option %L ', field) || CASE
+          WHEN seconds IS NULL
+            THEN 'must be a duration with a unit, such as 30s' || CASE WHEN field IN ('delay', 'deadline') THEN ', or a time with a zone' ELSE '' END
+          WHEN is_time AND field = 'deadline'
+            THEN CASE WHEN coalesce(options ->> 'every', options ->> 'cron') IS NOT NULL THEN 'must be a duration if the job recurs' END
+          WHEN seconds * 1000 >= {duration_max_ms} THEN 'must be less than 200 years'
+          WHEN field = 'every' AND seconds * 1000 < {every_min_ms} THEN 'must be at least {every_min_ms}ms'
+          WHEN field = 'deadline' AND seconds <= 0 THEN 'must be positive'
+          WHEN field = 'timeout' AND seconds <> 0 AND seconds <= 0.001 THEN 'leaves the handler no time'
+        END;
+        EXIT WHEN fault IS NOT NULL;
+        effect := effect || jsonb_build_object(field, CASE WHEN is_time THEN setting ELSE ceil(greatest(seconds, 0) * 1000) || 'ms' END);
       ELSE
         effect := effect || jsonb_build_object(field, setting);
       END IF;
@@ -90,12 +123,16 @@ BEGIN
 END
 )sql";
 
+// Matches a number and its unit in a duration such as 1h30m, as parse_duration() reads them.
+constexpr std::string_view duration_term =
+    R"re(((?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]{1,3})?)([mnu\u00b5\u03bc]s|[smhdwy]))re";
+
 // The numbers start at the current time, so that they are unlikely to repeat those of another store. The store finds
 // the sequence by its name (store/postgres_functions.hpp).
-constexpr std::string_view sequence_sql = R"sql(DO $$ BEGIN
+constexpr std::string_view sequence_sql = R"sql(DO $ringside$ BEGIN
   EXECUTE format('CREATE SEQUENCE IF NOT EXISTS %s.ringside_enqueued_numbers START %s', {schema_text},
                  floor(extract(epoch FROM clock_timestamp()) * 1000000)::bigint);
-END $$)sql";
+END $ringside$)sql";
 
 // The fields of the `send` effect, except those that are arguments of the function.
 std::string option_names() {
@@ -119,14 +156,20 @@ store::Function send_function() {
   fill_in("{body_bytes}", std::to_string(limits::message_bytes));
   fill_in("{field_bytes}", std::to_string(limits::message_field_bytes));
   fill_in("{queue_bytes}", std::to_string(limits::queue_name_bytes));
+  fill_in("{duration_max_ms}", std::to_string(duration_max.count()));
+  fill_in("{every_min_ms}", std::to_string(Millis(limits::message_every_min).count()));
+  fill_in("{term}", std::string(duration_term));
   fill_in("{own_queues}", std::string(own_queue_prefix));
   fill_in("{alarm}", std::string(messages::alarm_name));
   fill_in("{options}", option_names());
   fill_in("{slice_block}", slice_block());
+  // An interval arrives as text in the caller's IntervalStyle. Only sql_standard reads all styles correctly, because
+  // the others take "-1 2:00:00" for -22 hours.
   return {.name = "ringside_send",
           .argument_types = "text, text, jsonb, jsonb",
           .declaration =
-              "(key text, path text, body jsonb DEFAULT NULL, options jsonb DEFAULT NULL) RETURNS void",
+              "(key text, path text, body jsonb DEFAULT NULL, options jsonb DEFAULT NULL) RETURNS void"
+              " SET IntervalStyle = sql_standard",
           .body = std::move(body),
           .setup = std::string(sequence_sql)};
 }

@@ -13,6 +13,7 @@ class Worker final : public worker::FeatureWorker {
   }
 
   messages::DeliveryLog log;  // for the jobs that are dead-lettered because they are invalid
+  obs::LogThrottle full_outbox_throttle;
 
  private:
   void start() override {

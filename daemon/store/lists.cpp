@@ -2,6 +2,7 @@
 // filtered out here rather than in SQL, because there may be millions of them and a single page must not scan
 // them all.
 #include <algorithm>
+#include <map>
 
 #include "daemon/base/limits.hpp"
 #include "daemon/store/engines.hpp"
@@ -34,6 +35,27 @@ ListedKey listed_key_of(const ResultRow& row) {
           .changed = row.time(7)};
 }
 
+// Merges the encoded keys of the first rows that apps have written into a page. The result ends where the first of
+// the two lists does, because keys may be missing after that.
+Page<ListedKey> merge_keys(Page<ListedKey> page, std::vector<std::string> written, int most) {
+  std::ranges::sort(written);
+  std::optional<std::string> end;
+  if (std::ssize(written) >= most) end = written[static_cast<std::size_t>(most) - 1];
+  if (page.last && (!end || key_text(page.last->key) < *end)) end = key_text(page.last->key);
+
+  std::map<std::string, ListedKey> all;
+  for (const ListedKey& each : page.items) all.emplace(key_text(each.key), each);
+  for (const std::string& each : written) all.try_emplace(each, ListedKey{key_of(each)});
+  page = {};
+  for (auto& [text, each] : all)
+    if ((!end || text <= *end) && std::ssize(page.items) < most) page.items.push_back(std::move(each));
+  if (std::ssize(page.items) == most)
+    page.last = page.items.back();
+  else if (end)
+    page.last = ListedKey{key_of(*end)};
+  return page;
+}
+
 }  // namespace
 
 Answer<Page<ListedKey>> SqlStore::list(std::string_view prefix, std::string_view after, int most,
@@ -43,15 +65,27 @@ Answer<Page<ListedKey>> SqlStore::list(std::string_view prefix, std::string_view
   for (const PartTables* each : schema_.parts) sql += ", " + each->summary_sql();
   sql += " FROM ringside_state" + KeyRange::sql("key");
   const KeyRange range(prefix, after);
+  // A list that includes expired values is for erasure, so it also needs the keys whose only rows were written by
+  // apps. Those are read first, because a commit may move them to the other tables at any time.
+  std::vector<std::string> written;
+  for (const TableSchema* table : schema_.tables) {
+    if (now != WallTime() || !table->is_written_by_apps) continue;
+    const std::string keys_sql = "SELECT key FROM " + std::string(table->name) + KeyRange::sql("key");
+    auto done = select(keys_sql, {range.from, range.until, most},
+                       [&](const ResultRow& row) { written.emplace_back(row.text(0)); });
+    if (!done) return std::move(done).error();
+  }
   const auto read = [&](int rows, const OnRow& on_row) {
     return select(sql, {range.from, range.until, rows}, on_row);
   };
-  return read_page(most, read, listed_key_of, [&](const ResultRow& row) {
+  auto page = read_page(most, read, listed_key_of, [&](const ResultRow& row) {
     const bool has_value = !row.is_null(1) && (row.number(5) == 0 || row.time(5) > now);
     bool has_parts = false;
     for (int i = 0; i < std::ssize(schema_.parts); ++i) has_parts = has_parts || row.number(8 + i) > 0;
     return row.text(4) != keys::own_type && (has_value || row.number(6) > 0 || has_parts);
   });
+  if (!page || written.empty()) return page;
+  return merge_keys(std::move(*page), std::move(written), most);
 }
 
 // Reads the sizes first, because a page of 1,000 values could add up to a gigabyte.

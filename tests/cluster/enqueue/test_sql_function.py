@@ -205,6 +205,42 @@ class Sending(Database, SharedMembersOnServer):
             with self.subTest(statement[:100]):
                 self.assert_fails(statement, error)
 
+    def test_malformed_durations_are_invalid_parameters(self):
+        cases = {"every": ["1ms", "0", "0s", "-1h", "2040-01-01T00:00:00Z"], "deadline": ["0s", "-1 day"], "timeout": ["1ms", "-1s"],
+                 "delay": [-5, "banana1", "1 fortnight", "2040-01-01T00:00:00", "2040-01-01", "2040-13-01T00:00:00Z", "1 day banana",
+                           "99999999999 years", "201y"]}
+        with self.session() as execute:
+            for option, value in ((option, value) for option, values in cases.items() for value in values):
+                with self.subTest(option=option, value=value):
+                    self.assertIn(f"22023: ringside_send: the option '{option}'",
+                                  execute(f"\\set VERBOSITY verbose\nBEGIN; {send('k', **{option: value})}; ROLLBACK"))
+
+    def test_durations_keep_their_length_in_every_interval_style(self):
+        intervals = {"3 days": 259200, "1 day 2 hours": 93600, "1 mon": 2592000, "1 year 1 s": 31557601, "-1 day": 0, "-1 day -25 hours": 0,
+                     "-1 day +25 hours": 3600, "1 day -1 hour": 82800, "1.5 s": 1.5, "0": 0}
+        texts = {"1h30m": 5400, "1m500ms": 60.5, "1e3µs": 0.001, "1y": 31536000, "-5s": 0, "P1W": 604800, "-PT5S": 0, "2 days, 1:00:00": 176400}
+        cases = {f"interval '{text}'": seconds for text, seconds in intervals.items()} | {f"'{text}'": seconds for text, seconds in texts.items()}
+        calls = "".join(f"PERFORM ringside_send('styles', '/', NULL, jsonb_build_object('delay', {each}));" for each in cases)
+        with self.session() as execute:
+            for style in "postgres", "postgres_verbose", "sql_standard", "iso_8601":
+                with self.subTest(style):
+                    delays = execute(f"""BEGIN; SET LOCAL IntervalStyle = {style}; DO $do$ BEGIN {calls} END $do$;
+                                         SELECT convert_from(effect, 'UTF8')::jsonb ->> 'delay' FROM ringside_enqueued
+                                         WHERE key = 'styles' ORDER BY number; ROLLBACK""")
+                    self.assertEqual(delays.splitlines(), [f"{round(seconds * 1000)}ms" for seconds in cases.values()])
+
+    def test_a_replacement_overtakes_a_job_that_has_no_room(self):
+        key = self.key(self.a)
+        self.sql(f"SELECT count(ringside_send('{key}', '/in', '0', jsonb_build_object('name', 'later' || n, 'delay', '1h'))) "
+                 f"FROM generate_series(1, {OUTBOX + 1}) AS n")
+        self.wait(lambda: self.enqueued(key) == 1, "the outbox is full")
+        self.sql(f"{send(key, 1, name='first')}; {send(key, 2, name='later2')}; {send(key, 0, name='later1', delay='2040-01-01T00:00:00Z')}")
+        self.wait(lambda: self.enqueued(key) == 3, "the delayed replacement is imported")
+        self.assertEqual(self.bodies(key), [])  # job 2 must not overtake job 1
+        self.assertIn("2040-01-01T00:00:00.000Z", self.listed(key, "due"))
+        self.wait(lambda: logged(self.a, "enqueue_blocked"), "the member warns")
+        self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").status, 200)
+
     def test_any_other_invalid_job_is_dead_lettered_and_holds_up_nothing(self):
         key, dead = self.key(handler=lambda _: 200), sum(metric(host, 'ringside_messages_total{result="dead"}') for host in (self.a, self.b))
         self.sql(f"{send(key, 1, name='n', delay='1h')}; {send(key, 2, name='n', cron='0 25 * * *', on_dead='/oops')}; {send(key, 3)}")
@@ -218,7 +254,7 @@ class Sending(Database, SharedMembersOnServer):
 
     def test_a_reserved_path_is_not_reached_even_by_a_retry(self):
         key = self.key(handler=lambda _: 200)
-        self.sql(f"{send(key, path='/alarm')}; {send(key, path='/x/../ALARM', delay='1 fortnight')}; {send(key, on_dead='/alarm')}")
+        self.sql(f"{send(key, path='/alarm')}; {send(key, path='/x/../ALARM', delay='1h')}; {send(key, on_dead='/alarm')}")
         self.wait_states(key, "dead", "dead", "dead")
         self.assertEqual(([cause.split(":")[0] for cause in self.listed(key, "cause")], self.apps.requests[key]), (["reserved_path"] * 3, []))
         for letter in self.listed(key, "id"):
@@ -296,6 +332,25 @@ class Stores(Database, OwnMembers):
         self.wait(lambda: len(logged(self.a, "enqueue_notified")) >= 2, "the notifications arrive")
         self.assertEqual([line.rpartition("slice=")[2] for line in logged(self.a, "enqueue_notified")],
                          [str(slice_of(key)) for key in ("k", "other")])
+
+    def test_erasure_finds_keys_whose_jobs_have_yet_to_be_imported(self):
+        self.start(store=self.store)
+        address = "--addr", f"127.0.0.1:{self.a.api_port}"
+        for key in "er:2", "er:4":
+            self.assertEqual(self.post(key, b"0").status, 200)
+        self.assertEqual(run("drain", *address, timeout=WAIT_SECONDS)[0], 0)  # which stops the imports
+        self.server.sql("; ".join(send(key, delay="1d") for key in ("er:1", "er:1", "er:1", "er:2", "er:3", "er:5", "one", "other")))
+        for limit in 1, 2, 3, 100:
+            keys, path = [], f"/v1/state?prefix=er:&expired=true&limit={limit}"
+            while path:
+                page = call(self.a, "GET", path).json()
+                keys, path = keys + [each["key"] for each in page["keys"]], page.get("next")
+            self.assertEqual(keys, [f"er:{n}" for n in range(1, 6)])
+        self.assertEqual(run("drain", "--cancel", *address, timeout=WAIT_SECONDS)[0], 0)
+        self.wait(lambda: call(self.a, "GET", "/v1/state/er:4").status == 200, "the member owns keys again")
+        self.command("rm", "--all", "--prefix", "er:", *address)
+        self.command("rm", "--all", "one", *address)
+        self.assertEqual(self.server.sql("SELECT key FROM ringside_enqueued UNION ALL SELECT key FROM ringside_messages"), "other")
 
     def test_a_copy_without_replace_refuses_a_store_that_only_has_enqueued_jobs(self):
         self.command("check", "--write", self.store)
@@ -377,7 +432,7 @@ class Stores(Database, OwnMembers):
 
     @not_on_citus
     def test_stores_in_different_schemas_have_their_own_functions(self):
-        schemas = {"a": "first", "b": "Sec'ond"}
+        schemas = {"a": "first", "b": "Sec'o$$nd"}
         self.server.sql("; ".join(f'CREATE SCHEMA "{schema}"' for schema in schemas.values()))
         for number, (name, schema) in enumerate(schemas.items()):
             self.a = self.add(name, store=f"{self.store}&options=-csearch_path%3D%22{schema}%22")
