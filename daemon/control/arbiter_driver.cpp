@@ -130,7 +130,7 @@ void ArbiterDriver::tick() {
   // Gossip backs off in its search for the other side of a partition, but this member serves nothing until
   // that side is found, so try on every tick.
   if (const api::MemberView* winner = api::find_member(*plane_.view, verdict_.outvoted_by))
-    plane_.heal_with({winner->address}, nullptr);
+    if (winner->address != plane_.self) plane_.heal_with({winner->address}, nullptr);
 }
 
 void ArbiterDriver::carry_out_decisions() {

@@ -89,6 +89,7 @@ void ControlPlane::create_components() {
     const auto* joined = response ? std::get_if<ringpop::JoinResponse>(&*response) : nullptr;
     if (joined != nullptr && !node->ready())
       address_keeper->on_connected(peers->local_host_towards(joined->coordinator));
+    if (store_seeds_) store_seeds_->on_response(id, response);
     step(&swim::Node::on_response, id, std::move(response));
   };
   transport.emplace(*peers, metrics,
@@ -171,8 +172,7 @@ void ControlPlane::carry_out(swim::Outbox& outbox) {
     if (call.is_from_join && !seeds->names(call.to))
       call.addressee = members_keeper->remembered_name(call.to);
     // The same goes for an address from the store.
-    if (store_seeds_ && std::holds_alternative<ringpop::Join>(call.body))
-      if (std::string name = store_seeds_->name_at(call.to); !name.empty()) call.addressee = std::move(name);
+    if (store_seeds_ && std::holds_alternative<ringpop::Join>(call.body)) store_seeds_->prepare_join(call);
     transport->send(std::move(call));
   }
   for (auto& reply : outbox.replies) transport->reply(std::move(reply));
@@ -209,7 +209,6 @@ void ControlPlane::log_join_failure(const swim::JoinRound& round) {
 void ControlPlane::on_notice(const swim::Notice& notice) {
   obs::log_notice(notice, metrics);
   arbiter_.on_notice(notice);
-  if (store_seeds_) store_seeds_->on_notice(notice);
   if (const auto* round = std::get_if<swim::JoinRound>(&notice); round != nullptr && !store_seeds_)
     log_join_failure(*round);
   if (std::holds_alternative<swim::RingInputChanged>(notice)) view_maker.on_ring_input_changed();

@@ -84,10 +84,13 @@ std::string make_session_suffix(const std::string& secret, const std::string& ho
   return suffix;
 }
 
-std::string outvoted_text(const std::string& by) {
+std::string outvoted_text(const std::string& by, const std::string& own_name) {
   return "this node cannot reach " + by +
          ", which uses the same store and is on the active side of the network partition, so this node "
-         "serves no keys; fix the network between them, or correct join.seeds";
+         "serves no keys; " +
+         (by == own_name ? "both have the same name, so give each its own node.name, and a listen.peer or "
+                           "advertise address that the other can reach"
+                         : "fix the network between them, or correct join.seeds");
 }
 
 // join.alone would let each member serve all keys, so it is only suggested if no other cause is likely.
@@ -117,7 +120,7 @@ PhaseOutput decide_phase(const PhaseInput& input) {
     return {api::Phase::joining, "another member (" + input.address_taken_by +
                                      ") is responding at the address that this one advertises; give each "
                                      "member its own advertise address"};
-  if (!input.outvoted_by.empty()) return {api::Phase::joining, outvoted_text(input.outvoted_by)};
+  if (!input.outvoted_by.empty()) return {api::Phase::joining, outvoted_text(input.outvoted_by, input.name)};
   if (input.was_ready) return {api::Phase::ready, ""};
   const std::string seeds = std::to_string(input.seeds) + " configured seeds (join.seeds)";
   if (input.store_obstacle && !input.store_obstacle->empty() && input.store_trouble.empty())
@@ -389,7 +392,7 @@ void ViewMaker::warn_of_lease_verdict(const ownership::LeaseArbiter::Verdict& ve
   view.awaits_lease = verdict.awaits_lease;
   view.gives_way = verdict.gives_way();
   if (!verdict.outvoted_by.empty())
-    add_error(view, {"outvoted", outvoted_text(verdict.outvoted_by)});
+    add_error(view, {"outvoted", outvoted_text(verdict.outvoted_by, view.name)});
   else if (verdict.lacks_store)
     add_error(view, {"store_lost_alone",
                      "other members reach the store and this one does not, so it owns no keys; check its "
@@ -408,6 +411,7 @@ void ViewMaker::set_phase(const swim::Node& node, const ViewInputs& inputs, std:
   input.leaving = inputs.drain.leaving;
   input.was_ready = was_ready_;
   input.outvoted_by = inputs.lease_verdict.outvoted_by;
+  input.name = view.name;
   input.round_done = node.first_round_done();
   input.seeds = config_.join.seeds.size();
   input.joined = input.joined || known > 1;

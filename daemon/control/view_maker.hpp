@@ -45,6 +45,7 @@ struct PhaseInput {
   // Set if the member finds the others through the store: why it may not serve yet, or "" if it may.
   std::optional<std::string> store_obstacle{};
   std::string outvoted_by{};  // a member on the winning side of a partition that this node lost, or ""
+  std::string name{};         // this node's name
 };
 struct PhaseOutput {
   api::Phase phase = api::Phase::joining;

@@ -70,6 +70,10 @@ void MemberLease::on_gossip(Instant now, const ownership::GossipView& gossip_vie
   });
 }
 
+void MemberLease::on_refusal(const std::string& address) {
+  use([&](ownership::LeaseArbiter&) { admission_->on_refusal(address); });
+}
+
 ownership::Admission::Verdict MemberLease::admission() {
   const std::lock_guard lock(mutex_);
   return admission_->verdict();

@@ -38,6 +38,7 @@ class MemberLease {
   void use(const std::function<void(ownership::LeaseArbiter&)>&);
   void on_gossip(Instant now, const ownership::GossipView&);  // tells the arbiter and the admission
   [[nodiscard]] ownership::Admission::Verdict admission();    // requires that open() was given one
+  void on_refusal(const std::string& address);                // tells the admission, which must exist
 
   // --- workers
 

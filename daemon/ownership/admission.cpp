@@ -25,6 +25,22 @@ void Admission::on_gossip(GossipView gossip_view) {
   gossip_view_ = std::move(gossip_view);
 }
 
+void Admission::on_refusal(const std::string& address) {
+  for (auto& [id, each] : watched_rows_)
+    if (each.row.address == address) each.has_refused = true;
+  find_refusing_member();
+}
+
+// Only a row that is being renewed counts, because a stale address may belong to another cluster by now.
+void Admission::find_refusing_member() {
+  for (const auto& [id, each] : watched_rows_) {
+    if (verdict_.is_admitted || verdict_.refused_by) return;
+    if (!each.has_refused || !each.has_renewed || !is_admitted(each.row)) continue;
+    verdict_.refused_by = each.row;
+    is_urgent_ = true;
+  }
+}
+
 // A member that is shut out may wait for days, so only its first rounds follow each other quickly.
 Instant Admission::next_round() const {
   if (!gossip_view_ || gossip_view_->has_joined) return never;
@@ -39,6 +55,7 @@ Presence Admission::make_own_row() const {
   Presence row{{self.cluster, self.name, self.address}, id_, beat_};
   const auto is_heard = [](const auto& peer) { return peer.second.status == GossipView::Status::heard; };
   row.ring_size = 1 + static_cast<std::uint32_t>(std::ranges::count_if(gossip_view_->peers, is_heard));
+  if (verdict_.refused_by) row.ring_size = 0;  // outranks nobody, so no other applicant waits for it
   row.application = application_;
   return row;
 }
@@ -68,6 +85,7 @@ void Admission::end_round(Instant now, const LeaseArbiter::Round& round, Renewal
   // If it is still there unchanged, someone has locked it, and the arbiter deals with that.
   std::erase_if(watched_rows_,
                 [&](const auto& each) { return std::ranges::count(round.removes, each.second.row) > 0; });
+  find_refusing_member();
   decide(round.own);
 }
 
@@ -128,8 +146,8 @@ void Admission::decide(const Presence& written) {
       strangers.push_back(&each);
   }
 
-  verdict_ = {.has_read = true};
-  Application next = Application::claims;
+  verdict_ = {.has_read = true, .refused_by = verdict_.refused_by};
+  Application next = verdict_.refused_by ? Application::waits : Application::claims;
   for (const WatchedRow* each : strangers) {
     const Presence& row = each->row;
     // Of several rows with one address, the one that is being renewed has the right name.
@@ -143,7 +161,8 @@ void Admission::decide(const Presence& written) {
       verdict_.is_alive = each->has_renewed;
     }
   }
-  if (knows_member || (written.application == Application::claims && !verdict_.waits_for)) {
+  const bool has_only_claim = written.application == Application::claims && !verdict_.waits_for;
+  if (knows_member || (has_only_claim && !verdict_.refused_by)) {
     next = Application::admitted;
     verdict_ = {.has_read = true, .is_admitted = true};
   }

@@ -11,7 +11,8 @@
 //    claim. Of two applicants that write and then read, at least one sees the other's claim.
 //
 // When claims collide, the applicant that reaches fewer members withdraws its own. A row that isn't renewed
-// for the length of a lease is removed.
+// for the length of a lease is removed. An applicant that a running member has refused never claims again,
+// because it would take over, and lock the cluster out, as soon as the members restart or pause.
 #pragma once
 
 #include <map>
@@ -28,9 +29,10 @@ class Admission {
   struct Verdict {
     bool has_read = false;  // the rows have been read at least once
     bool is_admitted = false;
-    AddressBook to_contact{};                 // the strangers; empty once this member is admitted
-    std::optional<MemberRecord> waits_for{};  // the stranger that keeps this member from serving
-    bool is_alive = false;                    // `waits_for` has renewed its row, so the row isn't stale
+    AddressBook to_contact{};                  // the strangers; empty once this member is admitted
+    std::optional<MemberRecord> waits_for{};   // the stranger that keeps this member from serving
+    bool is_alive = false;                     // `waits_for` has renewed its row, so the row isn't stale
+    std::optional<MemberRecord> refused_by{};  // the first running member that refused this process
 
     friend bool operator==(const Verdict&, const Verdict&) = default;
   };
@@ -40,6 +42,7 @@ class Admission {
   Admission(const std::string& id, bool is_one_host) : id_(id + "-applicant"), is_one_host_(is_one_host) {}
 
   void on_gossip(GossipView);
+  void on_refusal(const std::string& address);  // the process there has rejected our key or certificate
 
   // As in LeaseArbiter. No round is due before the first on_gossip(), or after the member has joined.
   [[nodiscard]] Instant next_round() const;
@@ -54,13 +57,14 @@ class Admission {
   struct WatchedRow {
     Presence row;
     Instant beat_since = never;  // when a read first returned the current `beat`
-    bool has_renewed = false, has_expired = false;
+    bool has_renewed = false, has_expired = false, has_refused = false;
   };
 
   [[nodiscard]] Presence make_own_row() const;
   [[nodiscard]] GossipView::Status status_of(const Presence&) const;
   [[nodiscard]] bool is_stranger(const Presence&) const;
   void update_watched_rows(Instant now, const std::vector<Presence>& rows);
+  void find_refusing_member();
   void decide(const Presence& written);
 
   const std::string id_;

@@ -21,12 +21,17 @@ struct PartitionSide {
   std::set<std::pair<std::string, std::string>> owners{};  // their names and addresses
   bool is_alone = false;      // the side's only owner can't reach any member, not even one without an app
   std::size_t ring_size = 0;  // how many owners there should be, according to their rows
+  // The owners' process ids. They break the tie between hosts that have the same name and the same address.
+  std::set<std::string> ids{};
 
-  void add(const MemberRecord& member) { owners.emplace(member.name, member.address); }
+  void add(const MemberRecord& member, const std::string& id) {
+    owners.emplace(member.name, member.address);
+    ids.insert(id);
+  }
   // Whether this side keeps serving rather than `other`. The larger side wins.
   [[nodiscard]] bool beats(const PartitionSide& other) const {
     if (owners.size() != other.owners.size()) return owners.size() > other.owners.size();
-    return std::tie(is_alone, owners) < std::tie(other.is_alone, other.owners);
+    return std::tie(is_alone, owners, ids) < std::tie(other.is_alone, other.owners, other.ids);
   }
 };
 
@@ -193,7 +198,7 @@ void LeaseArbiter::find_winning_side() {
   PartitionSide own_side{.is_alone = std::ranges::all_of(gossip_view_.peers, [](const auto& each) {
                            return each.second.status >= GossipView::Status::gone;
                          })};
-  if (gossip_view_.self.role == MemberRecord::Role::owner) own_side.add(gossip_view_.self);
+  if (gossip_view_.self.role == MemberRecord::Role::owner) own_side.add(gossip_view_.self, id_);
   // The other sides, grouped by ring. A member that can't reach anybody is a side of its own, whatever its
   // ring still says, so its id is added to the map key.
   std::map<std::pair<std::int64_t, std::string>, PartitionSide> others;
@@ -203,10 +208,10 @@ void LeaseArbiter::find_winning_side() {
         row.cluster != gossip_view_.self.cluster)
       continue;
     if (status_of(row) != GossipView::Status::absent) {
-      own_side.add(row);
+      own_side.add(row, id);
     } else if (each.is_alive_unheard) {
       PartitionSide& side = others[{row.ring, row.is_alone ? id : ""}];
-      side.add(row);
+      side.add(row, id);
       side.is_alone = row.is_alone;
       side.ring_size = std::max<std::size_t>(side.ring_size, row.is_alone ? 1 : row.ring_size);
     }
@@ -331,8 +336,9 @@ void LeaseArbiter::update_watched_rows(Instant now, const std::vector<Presence>&
       each.was_lost = each.is_probed = true;
       each.refuses_connections = each.refuses_connections || lost->second.is_dead;
     }
-    if (row.address == gossip_view_.self.address)
-      each.refuses_connections = each.is_probed = true;  // an earlier process at this member's address
+    // Presumably an earlier process. If it is running on another host instead, it writes its row again with
+    // `doubts` set, and is then treated as another side of a partition.
+    if (row.address == gossip_view_.self.address) each.refuses_connections = each.is_probed = true;
     if (is_other_applicant(row, id_)) each.refuses_connections = false;
 
     const auto status = status_of(row);

@@ -3,6 +3,7 @@
 Each host has its own network namespace, and reaches the database through a unix socket, which no network fault affects.
 """
 import os
+import re
 import shlex
 import signal
 import subprocess
@@ -151,6 +152,51 @@ class Database(ScenarioTest):
         self.assertEqual(stranger.daemon.wait(WAIT_SECONDS), 0)
         wait_until(lambda: self.server.sql("SELECT name FROM ringside_members ORDER BY 1").split() == names(others), WAIT_SECONDS,
                    "only the members have rows", self.running())
+
+    def test_a_refused_member_does_not_take_over_when_the_cluster_restarts(self):
+        stranger, member = self.members(2)
+        stranger.flags = self.flags(key="other-key")
+        self.start_together([member])
+        stranger.start_daemon()
+        self.wait_shut_out(stranger, f"({member.peer}: the peer there refuses")
+        member.daemon.kill(signal.SIGTERM)
+        self.assertEqual(member.daemon.wait(WAIT_SECONDS), 0)
+        wait_until(lambda: stranger.ready() or "n2 at" in (why := stranger.obstacle()) and "is running" not in why, WAIT_SECONDS,
+                   "n1 has noticed that n2 is gone", [stranger.daemon])
+        self.assertFalse(stranger.ready())
+        self.assertIn("restart", stranger.obstacle())
+        self.start_together([member])
+        self.assertNotIn('"serving"', stranger.daemon.log())
+
+        # If the new key was intended, the first member to restart with it lets the waiting one in.
+        member.kill()
+        member.flags = stranger.flags
+        member.start_daemon()
+        self.form_cluster([stranger, member])
+
+    def test_a_refused_member_reports_the_error_of_the_member_that_it_names(self):
+        stranger, *others = self.members(4)
+        stranger.flags = self.flags(key="other-key")
+        self.start_together(others)
+        stranger.start_daemon()
+        self.wait_shut_out(stranger, "the peer there refuses")
+        named, failed = re.search(r" at (\S+) is running .* cannot join it \((\S+): ", stranger.obstacle()).groups()
+        self.assertEqual(named, failed)
+
+    def test_of_two_hosts_with_the_same_name_and_address_only_one_keeps_serving(self):
+        first, second = hosts = self.members(2)
+        first.flags = second.flags = self.flags(key=None)
+        command = second.agent_command()
+        second.agent_command = lambda: [first.name if word == second.name else word for word in command]
+        first.start_daemon()
+        self.cluster.wait_ready(first, WAIT_SECONDS)
+        second.start_daemon()
+        self.wait_shut_out(second, "n1 at 127.0.0.1:7601")
+        os.kill(first.daemon.pid, signal.SIGSTOP)
+        self.cluster.wait_ready(second, WAIT_SECONDS)
+        os.kill(first.daemon.pid, signal.SIGCONT)
+        wait_until(lambda: sorted(("same name" in host.obstacle(), host.ready()) for host in hosts) == [(False, True), (True, False)],
+                   WAIT_SECONDS, "one serves, and the other says why it doesn't", self.running())
 
     def test_two_hosts_that_both_listen_on_loopback_do_not_both_serve(self):
         first, second = self.members(2)

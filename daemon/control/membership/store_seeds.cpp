@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/control/control_plane.hpp"
+#include "daemon/key_service/key_service.hpp"
 #include "daemon/obs/log.hpp"
 
 namespace ringside::control {
@@ -16,6 +17,7 @@ void StoreSeeds::update(ownership::Admission::Verdict verdict, ownership::Addres
   const bool is_first = !verdict_.has_read;
   verdict_ = std::move(verdict);
   if (std::exchange(to_contact_, std::move(unheard)) != to_contact_ || is_first) retry();
+  std::erase_if(errors_, [this](const auto& each) { return !to_contact_.contains(each.first); });
   plane_.publish_soon();
 }
 
@@ -29,31 +31,50 @@ void StoreSeeds::retry() {
   else if (!addresses.empty())
     plane_.heal_with({addresses[next_index_++ % addresses.size()]}, nullptr);
 
-  if (!verdict_.is_alive || plane_.config.join.alone || last_error().empty()) return;
-  if (std::exchange(logged_address_, verdict_.waits_for->address) != logged_address_)
+  const bool is_stuck = verdict_.is_alive ? !last_error().empty() : verdict_.refused_by.has_value();
+  if (!is_stuck || plane_.config.join.alone) return;
+  const std::string subject = verdict_.is_alive ? verdict_.waits_for->address : "an earlier refusal";
+  if (std::exchange(logged_subject_, subject) != subject)
     obs::log(obs::Level::warn, "join_failing", {{"cause", obstacle()}});
 }
 
-void StoreSeeds::on_notice(const swim::Notice& notice) {
-  const auto* round = std::get_if<swim::JoinRound>(&notice);
-  const auto* heal = std::get_if<swim::HealEnded>(&notice);
-  if (round != nullptr || heal != nullptr)
-    last_error_ = round != nullptr ? round->last_error : heal->last_error;
+void StoreSeeds::prepare_join(swim::Send& join) {
+  const auto found = to_contact_.find(join.to);
+  if (found == to_contact_.end()) return;
+  if (!found->second.empty()) join.addressee = found->second;
+  joins_[join.call] = join.to;
+}
+
+void StoreSeeds::on_response(CallId call, const Result<ringpop::Response>& response) {
+  const auto join = joins_.extract(call);
+  if (join.empty() || !to_contact_.contains(join.mapped())) return;
+  const std::string& address = join.mapped();
+  const auto* rejection = response ? std::get_if<ringpop::Rejection>(&*response) : nullptr;
+  if (response && rejection == nullptr) {
+    errors_.erase(address);
+    return;
+  }
+  errors_[address] = address + ": " + (response ? rejection->message : response.error().message());
+  if (response ? rejection->type == "ringside.not-its-name"
+               : response.error() == make_error_code(Errc::turned_away))
+    plane_.workers_.key_service().member_lease.on_refusal(address);
 }
 
 std::string StoreSeeds::last_error() const {
-  return verdict_.waits_for->address == plane_.self ? "this node has the same address" : last_error_;
-}
-
-std::string StoreSeeds::name_at(const std::string& address) const {
-  const auto found = to_contact_.find(address);
-  return found == to_contact_.end() ? "" : found->second;
+  if (verdict_.waits_for->address == plane_.self) return "this node has the same address";
+  const auto found = errors_.find(verdict_.waits_for->address);
+  return found == errors_.end() ? "" : found->second;
 }
 
 std::string StoreSeeds::obstacle() const {
   // Even join.alone waits for the first read, because that starts gossip, and an applicant that has joined
   // reads no more.
   if (verdict_.is_admitted || (plane_.config.join.alone && verdict_.has_read)) return "";
+  if (verdict_.refused_by && !verdict_.is_alive)
+    return "the member " + verdict_.refused_by->name + " at " + verdict_.refused_by->address +
+           " refused this node earlier, so this node serves no keys until it can join another member; check "
+           "its cluster key (security.cluster_key_file) or certificate, and restart it to let it start the "
+           "cluster by itself";
   if (!verdict_.waits_for)
     return "this node is looking for other members in the store (state.store)" +
            (plane_.store.trouble.empty() ? "; try again in a moment" : ": " + plane_.store.trouble);

@@ -2,10 +2,12 @@
 // explains why such a member isn't serving yet. ownership/admission.hpp has the rules. Control thread.
 #pragma once
 
+#include <map>
 #include <string>
 
+#include "daemon/base/result.hpp"
 #include "daemon/ownership/admission.hpp"
-#include "daemon/swim/notice.hpp"
+#include "daemon/swim/node_types.hpp"
 
 namespace ringside::control {
 
@@ -18,10 +20,10 @@ class StoreSeeds {
   // `unheard` are the members that hold a lease although gossip can't reach them, once this one has joined.
   void update(ownership::Admission::Verdict, ownership::AddressBook unheard);
   void retry();  // contacts the addresses again; call about once a second
-  void on_notice(const swim::Notice&);
+  // If the join goes to an address from the store, adds the name that the store has for it.
+  void prepare_join(swim::Send&);
+  void on_response(CallId, const Result<ringpop::Response>&);  // ignores calls other than those joins
 
-  // The name that the store has for an address that is being contacted, or "".
-  [[nodiscard]] std::string name_at(const std::string& address) const;
   // Why this member may not serve yet, and what to do about it. Empty once it is admitted.
   [[nodiscard]] std::string obstacle() const;
 
@@ -31,9 +33,10 @@ class StoreSeeds {
   ControlPlane& plane_;
   ownership::Admission::Verdict verdict_;
   ownership::AddressBook to_contact_;
-  std::size_t next_index_ = 0;  // the item of to_contact_ to try next
-  std::string last_error_;      // of the last attempt to reach an address; empty if it succeeded
-  std::string logged_address_;  // the member that the last warning was about
+  std::size_t next_index_ = 0;                 // the item of to_contact_ to try next
+  std::map<CallId, std::string> joins_;        // the addresses of the joins that await a response
+  std::map<std::string, std::string> errors_;  // why the last join failed, for addresses in to_contact_
+  std::string logged_subject_;                 // what the last warning was about
 };
 
 }  // namespace ringside::control

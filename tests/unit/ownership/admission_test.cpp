@@ -116,6 +116,49 @@ TEST_CASE("an applicant waits for a running member that it can't reach, and join
   CHECK(world.admitted() == "a");
 }
 
+TEST_CASE("an applicant that a running member has refused can only join, and holds nobody up") {
+  World world;
+  world.add_lease("x", "x");
+  world.renewing = "x";
+  auto& refused = world.start("z");  // its id would outrank the next applicant's
+  world.pass(100ms);
+  refused.admission.on_refusal("x");
+  world.pass(2s);
+  world.renewing = "";
+  world.pass(1min);
+  CHECK(world.admitted() == "");
+  REQUIRE(refused.admission.verdict().refused_by);
+  CHECK(refused.admission.verdict().refused_by->name == "x");
+
+  world.start("a");
+  world.pass(100ms);
+  CHECK(world.admitted() == "a");
+  refused.gossip_view.peers["a"] = {};  // it has the same key
+  refused.admission.on_gossip(refused.gossip_view);
+  world.pass(150ms);
+  CHECK(world.admitted() == "za");
+}
+
+TEST_CASE("a refusal at a stale row's address doesn't keep an applicant from starting the cluster") {
+  World world;
+  world.add_lease("x", "x");
+  auto& one = world.start("a");
+  world.pass(100ms);
+  one.admission.on_refusal("x");
+  world.pass(5s);
+  CHECK(world.admitted() == "a");
+}
+
+TEST_CASE("an applicant waits for a member that owns no keys, because it may get an app at any time") {
+  World world;
+  world.add_lease("x", "x");
+  world.rows[0].role = MemberRecord::Role::idle;
+  world.renewing = "x";
+  world.start("a");
+  world.pass(1min);
+  CHECK(world.admitted() == "");
+}
+
 TEST_CASE("a peer with a running member's address but another name doesn't stand for that member") {
   World world;
   world.add_lease("x", "loopback");

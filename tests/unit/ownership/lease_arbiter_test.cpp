@@ -223,6 +223,22 @@ TEST_CASE("a new process does not wait for an earlier one at its address") {
   CHECK((world.confirms('a') && world.rows.size() == 1));
 }
 
+TEST_CASE("of two running processes with the same name and address, exactly one keeps serving") {
+  const std::string running = GENERATE("a", "b"), newcomer = running == "a" ? "b" : "a";
+  World world("");
+  for (const std::string& id : {running, newcomer}) {
+    world.start(id);
+    MemberRecord& self = world.at(id[0]).gossip_view.self;
+    self.name = self.address = "twin";
+    self.ring = 1;
+    world.pass(10s);
+  }
+  for (int i = 0; i < 600; ++i, world.pass(50ms)) REQUIRE(world.serving() == "a");
+  world.at('a').runs = false;
+  world.pass(15s);
+  CHECK((world.serving() == "b" && world.confirms('b')));
+}
+
 TEST_CASE(
     "a doubt begins with the suspicion, and ends when the rings are equal and the earlier turns are over") {
   World world("abc");
