@@ -53,7 +53,7 @@ started, and with 125 if the daemon fails.
   ringside run --listen-peer 0.0.0.0:7601 --insecure --join dns://app:7601 -- gunicorn app:app
   ringside run --dapr --state -- python3 counter.py
 
-      --app-id ID             name of the app (default: the name of the current directory)
+      --app-id ID             name of the app (default: the name of the current directory, or none with PostgreSQL)
       --restart               restart the app or the daemon whenever it exits (a crashed daemon is always restarted)
 )",
             .common = Common::help,

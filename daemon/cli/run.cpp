@@ -11,6 +11,7 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/cli/cli.hpp"
+#include "daemon/config/about.hpp"
 #include "daemon/run/group_guard.hpp"
 #include "daemon/run/process.hpp"
 #include "daemon/run/slots.hpp"
@@ -156,22 +157,33 @@ class Runner {
   std::optional<int> exit_code_;
 };
 
+std::string short_hash(const std::string& text) {
+  const auto digest = security::sha256(text);
+  return security::hex(std::span(digest).first<4>());
+}
+
 // Returns the app id, and the group name by which this machine's instances find each other. Both are `app_id`
 // if that is set. Otherwise both are the current folder's name, and the group name adds a hash of the path.
-std::pair<std::string, std::string> app_id_and_group(const std::string& app_id) {
+// With a database, the URL identifies the app instead, because each release may have a folder of its own. The
+// id is then empty, and instances with the same URL share a group, so that they get different names.
+std::pair<std::string, std::string> app_id_and_group(const std::string& app_id,
+                                                     const config::Config& config) {
   if (!app_id.empty()) return {app_id, app_id};
+  if (config::has_database(config)) return {"", "postgres-" + short_hash(config.state.store)};
   std::error_code ignored;
   const auto folder = std::filesystem::current_path(ignored);
   const std::string id = run::app_id_of_folder(folder.filename().string());
-  const auto digest = security::sha256(folder.string());
-  return {id, id + "-" + security::hex(std::span(digest).first<4>())};
+  return {id, id + "-" + short_hash(folder.string())};
 }
 
 void print_start_message(const Context& cli, const std::string& app_id, const run::Plan& plan,
                          const config::Loaded& loaded, const run::Slot* slot) {
-  const std::string& peer = run::is_set(loaded, "listen.peer") ? loaded.config.listen.peer : plan.peer;
-  cli.err << "ringside: " << plan.name << ", an instance of " << app_id << "; API " << plan.api << ", peers "
-          << peer << ", app " << plan.app << plan.note << "\n";
+  // plan.peer is the address that local instances dial, so it has the right port but never a wildcard host.
+  std::string peer = loaded.config.listen.peer;
+  if (!run::is_set(loaded, "listen.peer"))
+    peer = peer.substr(0, peer.rfind(':')) + plan.peer.substr(plan.peer.rfind(':'));
+  cli.err << "ringside: " << plan.name << (app_id.empty() ? "" : ", an instance of " + app_id) << "; API "
+          << plan.api << ", peers " << peer << ", app " << plan.app << plan.note << "\n";
   if (slot != nullptr) {
     std::string others;
     for (const auto& instance : slot->instances())
@@ -191,8 +203,9 @@ void run_with_app(const Context& cli) {
         usage,
         "missing argument; usage: ringside run [FLAGS] -- CMD..., e.g. ringside run -- python3 app.py");
   const config::Loaded loaded = load_settings(cli, cli.rest);
-  const auto [id, group] = app_id_and_group(cli.get("--app-id").value_or(loaded.config.app.id));
-  if (id.empty() || id.front() == '.' || run::as_name(id, limits::name_bytes) != id)
+  const auto [id, group] =
+      app_id_and_group(cli.get("--app-id").value_or(loaded.config.app.id), loaded.config);
+  if (id.starts_with('.') || run::as_name(id, limits::name_bytes) != id)
     throw Stop(usage,
                "--app-id takes 1 to 63 letters, digits, '.', '_' or '-', not beginning with a dot, not '" +
                    id + "'");

@@ -321,6 +321,8 @@ void state(const Context& cli) {
   if (what == "restore") return restore_keys(cli);
   if (what == "renew") return renew_store(cli);
   if (what == "import") return import_state(cli);
+  if (what.find("://") != what.npos)  // not quoted, because a URL may contain a password
+    throw Stop(usage, "put a subcommand before the store, as in `ringside state check STORE`");
   throw Stop(usage, "ringside state takes get, set, rm, ls, check, copy, restore, renew or import, not '" +
                         what + "'");
 }

@@ -21,6 +21,14 @@ bool is_visible_ascii(std::string_view text) {
   return std::ranges::all_of(text, [](char c) { return c > ' ' && c < '\x7f'; });
 }
 
+// libpq decodes the names of a URL's parameters, so an escaped name could spell "password".
+bool has_escaped_parameter_name(const std::string& url) {
+  const auto query = url.find('?');
+  return query != url.npos &&
+         std::ranges::any_of(split(url.substr(query + 1), '&'),
+                             [](const std::string& each) { return each.find('%') < each.find('='); });
+}
+
 // Checks an address that is dialled: it must be TCP, with a port other than 0.
 std::string check_remote_address(std::string_view text, std::uint16_t default_port) {
   const auto address = parse_address(text, default_port);
@@ -199,12 +207,18 @@ std::string check_store(const std::string& text) {
       (text.starts_with("file:") && text != "file:" && !text.ends_with('/')))
     return "";
   std::string_view rest = text;
-  if (!take_prefix(rest, "postgres://") && !take_prefix(rest, "postgresql://"))
-    return quote(text) + " is not a store: file, file:/path/state.db or postgres://USER@HOST/DATABASE";
-  const auto authority = rest.substr(0, rest.find_first_of("/?"));
-  const auto at = authority.rfind('@');
-  const bool secret =
-      (at != authority.npos && authority.find(':') < at) || rest.find("password=") != rest.npos;
+  if (rest.starts_with("postgres+") || rest.starts_with("postgresql+"))
+    return "the URL names a driver; remove the suffix, such as +psycopg2, so that it begins with "
+           "postgresql://";
+  if (!take_prefix(rest, "postgres://") && !take_prefix(rest, "postgresql://")) {
+    const bool may_have_password = text.find_first_of(":@=") != text.npos && !text.starts_with("file:");
+    return (may_have_password ? "the value" : quote(text)) +
+           " is not a store: file, file:/path/state.db or postgres://USER@HOST/DATABASE";
+  }
+  // A password may contain an unescaped '/' or '?'.
+  const auto at = rest.rfind('@');
+  const bool secret = (at != rest.npos && rest.find(':') < at) || rest.find("password=") != rest.npos ||
+                      has_escaped_parameter_name(text);
   if (secret)
     return "the URL contains a password; move it to a file, and point to that with state.password_file or "
            "?passfile=";

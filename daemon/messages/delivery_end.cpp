@@ -85,8 +85,9 @@ OwnResult result_of(const http::ResponseHead& head, const std::function<WallTime
       location && head.status / 100 == 3) {
     failure.cause.append(", a redirect to ").append(location->substr(0, location->find('?')));
     failure.remedy =
-        "ringside does not follow redirects; check the path and app.origin, and make the app trust "
-        "X-Forwarded-Proto if it redirects to HTTPS (config/guide/how-to/host-and-csrf.md)";
+        "ringside does not follow redirects; exempt the handler from login, check the path and app.origin, "
+        "and make the app trust X-Forwarded-Proto if it redirects to HTTPS "
+        "(config/guide/how-to/host-and-csrf.md)";
   } else if (const auto hint = http::internal_request_hint(head.status); !hint.empty()) {
     failure.remedy = hint;
   } else if (head.status == 404 || head.status == 405 || head.status == 415) {

@@ -98,7 +98,7 @@ Result<Plan, std::string> make_plan(const PlanInput& input, const Ports& ports) 
     plan.app = "localhost:" + port;  // the app may listen on 127.0.0.1 or on ::1
     plan.add_flag("--app-port", port);
   }
-  if (!is_set(input.loaded, "app.id")) plan.add_flag("--app-id", input.app_id);
+  if (!is_set(input.loaded, "app.id") && !input.app_id.empty()) plan.add_flag("--app-id", input.app_id);
   if (!input.data_dir.empty()) plan.add_flag("--node-data-dir", input.data_dir);
   if (is_local_cluster(input.loaded)) {
     if (!is_set(input.loaded, "cluster")) plan.add_flag("--cluster", input.group);

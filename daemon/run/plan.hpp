@@ -42,7 +42,7 @@ struct PlanInput {
   std::span<const std::string> arguments;  // flags of `ringside agent`, as they were given
   const config::Loaded& loaded;            // the settings from `arguments` and the environment
   const config::Environment& environment;
-  std::string app_id;
+  std::string app_id;      // empty: the app has no id
   std::string group;       // the cluster name shared by the local instances
   std::string host;        // the host's name
   int slot = 1;            // this instance's number on this machine, from 1

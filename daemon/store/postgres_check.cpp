@@ -129,6 +129,13 @@ Findings check_server(PgConnection& connection, const Schema& schema) {
 Finding privileges_finding(PgConnection& connection, const Schema& schema, const PgContents& has,
                            bool distributes) {
   const bool changes = !has.missing.empty() || distributes;
+  // PostgreSQL skips the schemas in the search_path that don't exist or that the user may not use.
+  if (const PgRows path =
+          connection.ask("SELECT current_setting('search_path') WHERE current_schema() IS NULL");
+      path && path.size() > 0)
+    return {Level::error, "no schema in the search_path (" + std::string(path.text(0, 0)) +
+                              ") exists and is open to this user; create it with CREATE SCHEMA, or grant "
+                              "USAGE on it"};
   const PgRows lacking = connection.ask(
       R"(WITH ours AS (SELECT oid, relname, relowner FROM pg_class
                        WHERE relname ~ $2 AND pg_table_is_visible(oid))

@@ -21,6 +21,14 @@ bool is_unambiguous_url(const std::string& url) {
   return has_scheme && (at == rest.npos || (rest.rfind('@') == at && rest.find('/') > at));
 }
 
+// Whether a parameter's value contains a bare '=', as in ?options=-csearch_path=jobs.
+bool has_unescaped_equals(const std::string& url) {
+  const auto query = url.find('?');
+  return query != url.npos &&
+         std::ranges::any_of(split(url.substr(query + 1), '&'),
+                             [](const std::string& each) { return std::ranges::count(each, '=') > 1; });
+}
+
 // Splits a comma-separated parameter into its items. An empty item stands for libpq's default.
 std::vector<std::string> items_of(const PgSettings& settings, const std::string& keyword) {
   const auto found = settings.find(keyword);
@@ -47,6 +55,11 @@ Answer<PgSettings> parse_url(const std::string& url, bool writes) {
       options != nullptr && settings["port"].find_first_not_of("0123456789,") == std::string::npos;
   libpq()->PQconninfoFree(options);
   libpq()->PQfreemem(why);
+  if (!is_valid && has_unescaped_equals(url))
+    return Failure{
+        "state.store has an '=' inside the value of a URL parameter; write it as %3D, as in "
+        "?options=-csearch_path%3Djobs",
+        true};
   if (!is_valid)
     return Failure{
         "state.store is neither file:/path nor a valid PostgreSQL URL; write "

@@ -149,7 +149,8 @@ std::string validation_error(const Contents& has, Dialect dialect, const Expecte
   if (will_be_replaced) return {};
   if (!app.empty() && !has.identity->app.empty() && has.identity->app != app)
     return "has the state of the app '" + has.identity->app + "', and this one is '" + app +
-           "'; give each app a store of its own (state.store)";
+           "'; give each app a store of its own (state.store), or if they are the same app, pass --app-id " +
+           has.identity->app;
   if (!has.objects.contains("ringside_state"))
     return "has lost its values: ringside_state was dropped" + restore;
   if (dialect == Dialect::sqlite && !has.objects.contains("ringside_values"))

@@ -27,7 +27,8 @@ void amend_plan(const run::PlanInput& input, const run::Ports& ports, run::Plan&
   });
   for (const char* const name : {"DAPR_HTTP_PORT", "DAPR_GRPC_PORT"})
     all.emplace_back(name, std::to_string(address->port));
-  all.emplace_back("APP_ID", config.app.id.empty() ? input.app_id : config.app.id);
+  if (const std::string& id = config.app.id.empty() ? input.app_id : config.app.id; !id.empty())
+    all.emplace_back("APP_ID", id);
   if (app && !app->is_unix()) all.emplace_back("APP_PORT", std::to_string(app->port));
 }
 

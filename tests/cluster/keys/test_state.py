@@ -313,7 +313,8 @@ class Stores(ClusterTest):
         host = self.cluster.add("a", app_command=COUNTER, flags=["--state-store", store, "--app-id", "shop"])
         self.cluster.start()
         self.assertEqual(count(host, "k"), 1)
-        self.assertIn("has the state of the app 'shop', and this one is 'forum'; give each app a store of its own",
+        self.assertIn("has the state of the app 'shop', and this one is 'forum'; give each app a store of its own (state.store), "
+                      "or if they are the same app, pass --app-id shop",
                       self.refusal(store, "forum"))
 
     def test_a_file_that_cannot_be_made_is_named_at_the_start(self):

@@ -16,6 +16,7 @@ import threading
 import unittest
 
 from support import BINARY, clean_environment, fetch, free_port, route, run, wait_until
+from postgres import Postgres, programs
 from processes import Process, accepts
 
 ECHO = [BINARY, "echo"]
@@ -360,6 +361,27 @@ class Run(unittest.TestCase):
         address, file = f"0.0.0.0:{free_port()}", self.folder / "ringside.yaml"
         file.write_text(f'listen: {{peer: "{address}"}}')
         self.said(self.start(ECHO, "-c", file, "--insecure"), f"peers {address}")
+
+    def cluster_key_flags(self):
+        key = self.folder / "cluster_key"
+        key.write_text(run("keygen")[1], encoding="ascii")
+        key.chmod(0o600)
+        return "--cluster-key-file", key, "--advertise", "127.0.0.1"
+
+    def test_the_banner_has_the_default_peer_address_of_a_member_with_a_database(self):
+        a = self.start(ECHO, "--state-store", f"postgres://shop@127.0.0.1:{free_port()}/shop", *self.cluster_key_flags())
+        self.assertRegex(a.log(), r"peers 0\.0\.0\.0:\d+,")
+
+    @unittest.skipUnless(programs(), "PostgreSQL is not installed")
+    def test_releases_in_different_folders_form_a_cluster_through_their_database(self):
+        server = self.enterContext(Postgres(fsync=False))
+        self.addCleanup(self.end_all)  # before the server stops
+        flags = "--state-store", server.store(), *self.cluster_key_flags()
+        for release in "r1", "r2":
+            (self.folder / release).mkdir()
+            self.ready(self.start(ECHO, *flags, cwd=self.folder / release))
+        wait_until(lambda: len(fetch(self.started[0].api, "/v1/ring").json()["members"]) == 2, 15, "both are in the ring", self.started)
+        self.assertEqual(server.sql("SELECT count(*) FROM ringside_store WHERE app = ''"), "1")
 
     def test_what_the_app_has_started_ends_with_it(self):
         # A shell that gets a signal to end does not wait for the program it runs.

@@ -1,4 +1,6 @@
 """`ringside state check` says before the first start whether a store is fit, and why not."""
+import unittest
+
 import pytest
 
 from keyed import WAIT_SECONDS
@@ -48,6 +50,27 @@ class Checks:
         self.assertIn("format 99", self.check(self.store)["error"])
 
 
+class Urls(unittest.TestCase):
+    def test_a_password_is_refused_and_never_printed(self):
+        for url, advice in (("postgresql+psycopg2://shop:hunter2@127.0.0.1/shop", "remove the suffix"),
+                            ("mysql://shop:hunter2@127.0.0.1/shop", "is not a store"),
+                            ("host=127.0.0.1 password=hunter2", "is not a store"),
+                            ("postgres://shop:hunter2/x@127.0.0.1/shop", "state.password_file"),
+                            ("postgres://shop:hunter2?x@127.0.0.1/shop", "state.password_file"),
+                            ("postgres://shop@127.0.0.1/shop?pass%77ord=hunter2", "state.password_file")):
+            for command in ("state", "check"), ("validate", "--state-store"):
+                with self.subTest(url=url, command=command):
+                    code, output, errors = run(*command, url)
+                    self.assertNotEqual(code, 0)
+                    self.assertIn(advice, output + errors)
+                    self.assertNotIn("hunter2", output + errors)
+
+    def test_a_url_in_place_of_the_subcommand_is_not_printed(self):
+        _, output, errors = run("state", "postgres://shop:hunter2@127.0.0.1/shop")
+        self.assertIn("state check STORE", errors)
+        self.assertNotIn("hunter2", output + errors)
+
+
 class File(Checks, FileTest):
     def test_a_new_file_is_fit_and_is_not_created(self):
         self.assertEqual(self.check(self.store)["error"], "")
@@ -75,6 +98,20 @@ class Server(Checks, ServerTest):
         store = self.role(self.server, "member")
         self.execute("REVOKE ringside FROM member; GRANT USAGE ON SCHEMA public TO member")
         self.assertRegex(self.check(store)["error"], "(?i)create")
+
+    def with_parameter(self, parameter):
+        return self.store + ("&" if "?" in self.store else "?") + parameter
+
+    def test_a_missing_schema_is_named_and_is_fit_once_created(self):
+        store = self.with_parameter("options=-csearch_path%3Djobs")
+        self.assertRegex(self.check(store)["error"], r"search_path \(jobs\).*CREATE SCHEMA")
+        self.execute("CREATE SCHEMA jobs")
+        self.addCleanup(self.execute, "DROP SCHEMA jobs CASCADE")
+        self.assertEqual(self.check("--write", store)["error"], "")
+        self.execute("SELECT jobs.ringside_send('customer:ann', '/ship', '{}')")
+
+    def test_an_unescaped_equals_sign_is_named(self):
+        self.assertRegex(self.check(self.with_parameter("options=-csearch_path=jobs"))["error"], "'='.*%3D")
 
     def test_a_role_without_privileges_is_told_each_table(self):
         self.create_tables()

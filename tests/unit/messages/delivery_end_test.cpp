@@ -101,6 +101,7 @@ TEST_CASE("the result of an attempt has its end, the app's Retry-After, and no q
   CHECK(result_for(429, {{"Retry-After", "90"}}).retry_after == 90s);
   CHECK(result_for(503, {{"Retry-After", "Wed, 11 Feb 1970 17:00:00 GMT"}}).retry_after == 1h);
   CHECK(result_for(302, {{"Location", "/login?secret"}}).cause == "status 302, a redirect to /login");
+  CHECK(std::string(result_for(302, {{"Location", "/in"}}).remedy).find("from login") != std::string::npos);
 }
 
 }  // namespace delivery_end_test
