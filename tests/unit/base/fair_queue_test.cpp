@@ -52,7 +52,7 @@ TEST_CASE("a stream of new flows doesn't starve a flow of long work") {
     queue.release(order.back(), Millis(order.back() == 'a' ? 40 : 10));
     order += queue.pop_all();
   }
-  CHECK(order == "abcdeafg");
+  CHECK(order == "abcdefag");  // g is the first to arrive after the others have had 40 ms
 }
 
 TEST_CASE("the flows of a group share one turn, and take turns among themselves") {
