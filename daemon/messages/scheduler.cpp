@@ -117,8 +117,8 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
                                    : std::string();
   std::string key_wait;
   if (due.has_permit && scheduler_.permits_.limits_concurrency(due.queue)) {
-    key_wait = std::to_string(scheduler_.key_waits_.limit_for(due.message->id).count());
-    if (scheduler_.key_waits_.has_waited(due.message->id)) key_wait += goes_first_suffix;
+    key_wait = std::to_string(scheduler_.key_waits_.limit_for(*due.message).count());
+    if (scheduler_.key_waits_.has_waited(*due.message)) key_wait += goes_first_suffix;
   }
   if (due.message) {
     request.delivery = id;
@@ -527,7 +527,7 @@ void Scheduler::retry_later(Delivery& delivery) {
 void Scheduler::wait_for_receiver(Delivery& delivery) {
   delivery.release_permit();
   const std::string& receiver = delivery.due.message->receiver;
-  key_waits_.extend(delivery.due.message->id);
+  key_waits_.extend(*delivery.due.message);
   delivery.turn_call_ = std::make_unique<worker::OwnCall>(context_);
   delivery.turn_call_->send(
       {.key = receiver, .method = "POST", .target = turn_path, .timeout = limits::busy_key_wait},
@@ -618,7 +618,7 @@ void Scheduler::record_attempt_result(Delivery& delivery, const OwnResult& resul
   if (due.has_permit && !on_idle_ && result.is_busy() && result.cause == key_busy_cause())
     return wait_for_receiver(delivery);
   if (result.is_busy() && !delivery.has_attempt_marker_) return retry_later(delivery);
-  if (due.has_permit && !result.is_busy()) key_waits_.reset(message.id);
+  if (due.has_permit && !result.is_busy()) key_waits_.reset(message);
   if (result.is_rate_limited) delivery.queue_pause_ = result.retry_after;
   switch (end_of_delivery(due.key, message, result, delivery.has_attempt_marker_,
                           [&] { return serves_key(due.key); })) {

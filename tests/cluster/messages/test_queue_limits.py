@@ -217,8 +217,13 @@ class Stable(Limited):
 
         clients = [self.in_background(keep_busy) for _ in range(3)]
         self.wait(lambda: self.steps(busy).count("turn") == 2, "requests are lined up")
-        self.sent(send(self.a, busy, path="/q"))
-        self.wait(lambda: all(client.done() for client in clients), "the job has run")
+        self.pause("q")
+        for _ in range(20):
+            self.assertEqual(self.turn(self.key(), respond({"send": busy, "path": "/q"})).status, 200)
+        self.ringside("queues", "--resume", "q")
+        before = len(slow.starts)
+        self.wait(lambda: all(client.done() for client in clients), "a job has run")
+        self.assertLess(len(slow.starts) - before, 30)  # if each job had to wait a round first, it would be 60 or more
 
     def test_expired_jobs_do_not_use_up_a_rate(self):
         a, b = self.start_with("ab", "[{match: q, rate: 1/1h}]")
