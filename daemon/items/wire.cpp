@@ -237,7 +237,11 @@ std::string link_after(std::string_view target, std::string_view name, bool reve
     if (!parameter.empty() && field != "after" && field != (reverse ? "end" : "start"))
       link.append(parameter).append("&");
   }
-  return link + "after=" + http::percent_encode(name);
+  // A client may have left some bytes of a character unescaped, and JSON can't hold those on their own.
+  std::string ascii;
+  for (const char& c : link)
+    ascii += static_cast<unsigned char>(c) < 0x80 ? std::string(1, c) : http::percent_encode({&c, 1});
+  return ascii + "after=" + http::percent_encode(name);
 }
 
 }  // namespace
