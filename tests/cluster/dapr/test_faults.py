@@ -279,7 +279,8 @@ class Reminders(Sidecar):
         self.assertEqual({actor: self.wait_until_over(actor) for actor in attempts}, attempts)
 
     def test_an_attempt_that_does_not_reach_the_app_does_not_count(self):
-        self.start("--app-max-concurrency", "1", timeout=2)
+        forward_timeout = 2
+        self.start("--app-max-concurrency", "1", timeout=forward_timeout)
         release = threading.Event()
         self.addCleanup(release.set)
         self.app.answer = lambda request: (200, b"") if release.wait() else None
@@ -287,7 +288,10 @@ class Reminders(Sidecar):
         caller.start()
         self.wait(lambda: self.app.requests, "a request has the app's only slot")
         self.assertEqual(self.ask("PUT", "x/reminders/r", {"dueTime": "0s", "failurePolicy": {"drop": {}}}).status, 204)
-        self.assert_logs(self.host.daemon, "actor_callback_failed")
+        # An attempt waits for a slot for half of its timeout, which is ten times forward.timeout.
+        slot_wait = 10 * forward_timeout / 2
+        wait_until(lambda: "actor_callback_failed" in self.host.daemon.log(), slot_wait + WAIT_SECONDS,
+                   "the reminder's first attempt gives up", [self.host.daemon])
         release.set()
         caller.join()
         self.assertEqual(self.wait_until_over("x"), 1)
