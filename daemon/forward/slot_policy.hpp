@@ -178,10 +178,13 @@ class SlotPolicy {
     queue_.cap_load(job, job_load ? *job_load * (is_job_overdue_ ? 1 : job_cost) : FairLimits::none);
     queue_.cap_load(event, event_load.value_or(FairLimits::none));
 
-    // Events can always have one slot, or long jobs could silence every connection. They also leave one for jobs, unless
-    // the app has too few for that.
-    const std::size_t for_jobs = std::max<std::size_t>(slots_ > 4 ? 1 : 0, running(job));
-    std::size_t events = at_least_one(left_by(for_jobs)), jobs = left_by(running(event));
+    // A queue or client that already has a slot leaves a spare one for those that have none, unless the app has too few.
+    const std::size_t spare = slots_ > 4 ? 1 : 0;
+
+    // Events can always have one slot, or long jobs could silence every connection. They also leave one for jobs.
+    const std::size_t for_jobs = std::max(spare, running(job));
+    std::size_t events = at_least_one(left_by(std::max(for_jobs, event_load ? 0 : 2 * spare)));
+    std::size_t jobs = left_by(running(event));
     std::size_t requests = slots_, first_calls = slots_;
 
     // Jobs and events can hold their slots for a long time, and leave few for the rest. If requests took all of those, their
@@ -189,10 +192,13 @@ class SlotPolicy {
     // hold nothing back while a call is waiting for its key, whose turn may belong to the very work that we'd hold back.
     if (app_makes_calls_ && blocked_calls_ == 0 && running(job) + running(event) > 0) {
       if (!is_request_overdue_) requests = without_last_slot(request);
-      first_calls = without_last_slot(call);
-      // We can't tell whose calls are whose, so all of them count against jobs and events.
-      events = at_least_one(left_by(for_jobs + calls()));
-      jobs = std::min(jobs, at_least_one(left_by(running(event) + calls())));
+      // We can't tell whose calls are whose, so all of them count against jobs and events. A backlog also leaves room for
+      // a call that hasn't been made yet, or that call would have to take the spare slot.
+      first_calls =
+          std::min(without_last_slot(call), at_least_one(left_by(running(job) + running(event) + spare)));
+      events = std::min(events, at_least_one(left_by(for_jobs + calls())));
+      const std::size_t kept_from_jobs = job_load ? calls() : at_least_one(calls()) + spare;
+      jobs = std::min(jobs, at_least_one(left_by(running(event) + kept_from_jobs)));
       // If the calls are those of just one or two queues or clients, they must not keep out the others.
       const bool admits_job = job_load.value_or(2) < 2, admits_event = event_load.value_or(2) < 2;
       if (admits_job) jobs = std::max(jobs, left_by(running() - running(job)));

@@ -131,11 +131,23 @@ class Backlogs(OwnMembers):
         self.wait(lambda: len(hold.requests) + metric(self.a, "ringside_app_queue") == 6, "all jobs have made their calls")
         self.assertEqual(self.post(self.key()).status, 200)
 
-    def test_requests_that_make_calls_do_not_wait_for_a_backlog(self):
+    def test_a_backlog_of_jobs_with_slow_calls_leaves_a_slot_for_another_queue(self):
         self.start("a", "--app-max-concurrency", "8", *PATIENT)
         self.assertEqual(self.post(self.key(handler=self.calling(respond()))).status, 200)
+        all_sent, hold = threading.Event(), Hold(self)
+        self.addCleanup(all_sent.set)
+        for _ in range(20):
+            self.sent(send(self.a, self.key(handler=self.calling(hold, all_sent.wait))))
+        all_sent.set()
+        hold.arrived()
+        self.sent(send(self.a, self.key(), path="/code"))
+        self.wait_path("/code")
+
+    def test_requests_that_make_calls_do_not_wait_for_a_backlog(self):
+        self.start("a", "--app-max-concurrency", "8", *PATIENT)
         self.export(20)
         self.wait_begun(6)
+        self.assertEqual(self.post(self.key(handler=self.calling(respond()))).status, 200)
         holds = [Hold(self, after=self.calling(respond())) for _ in range(2)]
         answers = [self.in_background(self.post, self.key(handler=hold)) for hold in holds]
         self.wait(lambda: sum(len(hold.requests) for hold in holds) + metric(self.a, "ringside_app_queue") == 2, "both have arrived")
@@ -145,9 +157,9 @@ class Backlogs(OwnMembers):
 
     def test_a_call_is_not_stuck_behind_a_request_that_leaves_the_last_slot_to_it(self):
         self.start("a", "--app-max-concurrency", "8", *PATIENT)
-        self.assertEqual(self.post(self.key(handler=self.calling(respond()))).status, 200)
         self.export(20)
         self.wait_begun(6)
+        self.assertEqual(self.post(self.key(handler=self.calling(respond()))).status, 200)
         shared = self.key()
         hold = Hold(self, after=lambda request: call(self.a, "POST", f"/v1/route/{shared}/", **request.chain).status)
         first = self.in_background(self.post, self.key(handler=hold))
@@ -192,9 +204,9 @@ class Backlogs(OwnMembers):
 
     def test_a_call_without_a_chain_gets_the_slot_that_is_kept_for_calls(self):
         self.start("a", "--app-max-concurrency", "8", *PATIENT)
-        self.assertEqual(self.post(self.key(handler=self.calling(respond()))).status, 200)
         self.export(20)
         self.wait_begun(6)
+        self.assertEqual(self.post(self.key(handler=self.calling(respond()))).status, 200)
         self.assertEqual(self.post(self.key(handler=lambda _: self.post(self.key()).status)).status, 200)
 
     def test_cancelled_jobs_keep_their_slots_while_their_handlers_run(self):

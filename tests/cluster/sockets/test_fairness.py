@@ -281,6 +281,16 @@ class Strangers(Fairness):
     def test_a_client_with_many_rooms_gets_one_turn_at_its_entry_member(self):
         self.check_clients_take_turns("--forward-in-flight", "8")
 
+    def test_the_slow_messages_of_one_client_leave_a_slot_for_another(self):
+        self.start("a", "--ingress-trusted", "127.0.0.1", "--app-max-concurrency", "8", *PATIENT)
+        handler, handled, _ = self.counted_handler()
+        flood, victim = self.connect_stranger(10, message=handler), self.connect(self.room())
+        for client in flood:
+            client.send("1")
+        self.wait(lambda: len(handled) + metric(self.a, "ringside_app_queue") == 10, "all of the slow messages have arrived")
+        victim.send("hello")
+        victim.expect("hello")
+
     def test_the_closes_of_one_client_do_not_delay_those_of_another(self):
         self.start("a", "--ingress-trusted", "127.0.0.1", "--app-max-concurrency", "2", *PATIENT)
         handler, handled, permits = self.counted_handler()

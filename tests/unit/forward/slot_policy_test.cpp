@@ -54,7 +54,7 @@ TEST_CASE("an event can start while long jobs hold all the slots that they may")
 
 TEST_CASE("a job and a request can start while long events hold all the slots that they may") {
   Slots slots(8);
-  slots.add(event, 9);
+  for (int client = 0; client < 9; ++client) (void)slots.push(event, event, std::to_string(client));
   REQUIRE(slots.pop_all() == std::array{0, 6, 0});
   CHECK((slots.try_acquire(job) && slots.try_acquire(request)));
 }
@@ -105,8 +105,8 @@ TEST_CASE("an overdue job gets a slot although long jobs of other queues have us
 
 TEST_CASE("a client's slow events of one kind don't keep out those of other clients") {
   forward::SlotPolicy<char> slots(8);
-  for (const char* flow : {"message:1", "open:1"})
-    for (int i = 0; i < 3; ++i) REQUIRE(slots.try_acquire(event, flow));
+  for (const char* flow : {"message:1", "message:1", "message:1", "open:1", "open:1"})
+    REQUIRE(slots.try_acquire(event, flow));
   (void)slots.push(event, 'o', "open:1");
   (void)slots.push(event, 'v', "message:2");
   slots.release(event, "open:1");
@@ -124,6 +124,35 @@ TEST_CASE("a job of another queue doesn't wait until all the calls of a backlog 
   slots.release(job, "export");
   while (const auto next = slots.pop()) started += *next;
   CHECK((started == "cv" || started == "vc"));
+}
+
+TEST_CASE(
+    "a backlog of jobs that make slow calls always leaves a slot for another queue and one for a request") {
+  forward::SlotPolicy<forward::Workload> slots(8);
+  REQUIRE(slots.try_acquire(call));
+  slots.release(call);
+  for (int i = 0; i < 20; ++i) (void)slots.push(job, job, "export");
+  // Each job makes its call once every job that can start has done so, and ends together with that call.
+  for (int round = GENERATE(range(0, 8));; --round) {
+    int new_jobs = 0;
+    while (const auto next = slots.pop()) new_jobs += *next == job;
+    while (new_jobs-- > 0) (void)slots.push(call, call);
+    while (slots.pop()) continue;
+    if (round == 0) break;
+    slots.release(call);
+    slots.release(job, "export");
+  }
+  (void)slots.push(job, job, "code");
+  CHECK(slots.pop() == job);
+  CHECK(slots.try_acquire(request));
+}
+
+TEST_CASE("one client's slow events leave a slot for another client") {
+  forward::SlotPolicy<char> slots(8);
+  for (int i = 0; i < 9; ++i) (void)slots.push(event, 's', "message:1");
+  while (slots.pop()) continue;
+  (void)slots.push(event, 'v', "message:2");
+  CHECK(slots.pop() == 'v');
 }
 
 TEST_CASE("a new queue's job doesn't take the last slot of a small app that makes calls") {
@@ -146,7 +175,7 @@ TEST_CASE("the calls of jobs leave the last slot to a request or to a call of th
 TEST_CASE("no job starts while calls need the slots") {
   Slots slots(8);
   slots.start(job, 4);
-  slots.start(call, 3);
+  slots.start(call, 2);
   slots.add(job, 9);
   slots.add(call, 1);
   slots.release(job);
@@ -156,8 +185,8 @@ TEST_CASE("no job starts while calls need the slots") {
 
 TEST_CASE("beside jobs, the requests to an app that makes calls leave a slot for those") {
   Slots slots(8);
-  slots.complete_a_call();
   slots.start(job, 6);
+  slots.complete_a_call();
   slots.start(request, 1);
   CHECK_FALSE(slots.try_acquire(request));
   CHECK(slots.try_acquire(call));
@@ -165,8 +194,8 @@ TEST_CASE("beside jobs, the requests to an app that makes calls leave a slot for
 
 TEST_CASE("an overdue request may take the slot that is kept for calls") {
   Slots slots(8);
-  slots.complete_a_call();
   slots.start(job, 6);
+  slots.complete_a_call();
   slots.start(request, 1);
   slots.add(request, 2);
   REQUIRE_FALSE(slots.pop());
@@ -180,8 +209,8 @@ TEST_CASE("requests win their share back from jobs and events although a slot is
   const auto [other, share] = GENERATE(std::pair{job, 6}, std::pair{event, 3});
   Slots slots(8);
   slots.complete_a_call();
-  slots.start(other, 6);
-  std::deque<forward::Workload> running(6, other);
+  slots.start(other, 5);
+  std::deque<forward::Workload> running(5, other);
   for (const auto workload : {other, request}) slots.add(workload, 100);
   for (int step = 0; step < 50; ++step) {
     slots.release(running.front());
