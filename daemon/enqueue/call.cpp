@@ -1,7 +1,5 @@
 #include "daemon/enqueue/call.hpp"
 
-#include <set>
-
 #include "daemon/enqueue/worker.hpp"
 #include "daemon/messages/effects.hpp"
 #include "daemon/messages/scheduler.hpp"
@@ -41,11 +39,9 @@ Message dead_letter(const worker::Context& context, const std::string& key, cons
 
 Message message_of(worker::Context& context, const std::string& key, const EnqueuedJob& job) {
   const WallTime sent_at = std::min(job.sent_at, context.key_service->now().wall);
-  const std::array kinds{&messages::send_syntax()};
-  std::vector<api::Effect> effects;
-  const auto parsed = api::parse_effects("[" + job.effect + "]", kinds, effects);
-  const bool is_readable = parsed && effects.size() == 1 && effects.front().subject() == key;
-  const api::Effect effect = is_readable ? std::move(effects.front()) : api::Effect{kinds.front()};
+  auto parsed = effect_of(key, job);
+  const bool is_readable = parsed.has_value();
+  const api::Effect effect = is_readable ? std::move(*parsed) : api::Effect{&messages::send_syntax()};
   auto read = is_readable ? messages::message_from_effect(context, effect, {}, sent_at)
                           : api::Problem{api::Code::bad_request, "the row was not written by ringside_send"};
   Message message = read ? std::move(*read) : dead_letter(context, key, effect, read.error());
@@ -66,13 +62,14 @@ void add_dead_letter(keys::Operations& changes, const Message& dead) {
 }  // namespace
 
 void ImportCall::start(const worker::IncomingRequest& call, bool) {
+  pass_ = Pass::in_order;
   query_.run(
       call.key, [key = call.key](store::Store& store) { return read_jobs(store, key); },
       [this](EnqueuedJobs found) { import_jobs(std::move(found)); }, keys::QueryKind::read);
 }
 
 void ImportCall::import_jobs(EnqueuedJobs found) {
-  if (found.jobs.empty()) return reply_text(all_imported);
+  if (found.jobs.empty()) return pass_ == Pass::in_order ? reply_text(all_imported) : refuse_full_outbox();
   batch_ = {.rows = {found.last_import, {}}, .may_have_more = found.may_have_more};
   for (const EnqueuedJob& job : found.jobs) {
     batch_.rows.numbers.push_back(job.number);
@@ -89,34 +86,34 @@ std::optional<keys::Change> ImportCall::change_for(const keys::StateSnapshot& sn
   batch_.taken = 0;
   batch_.is_stale = last_import(snapshot.parts) != batch_.rows.read_at;
   if (batch_.is_stale) return std::nullopt;
-  if (auto change = take_first_jobs(outbox)) return change;
-  skip_blocked_jobs(outbox);
-  return take_first_jobs(outbox);
+  auto change = take_first_jobs(outbox);
+  if (!change) batch_.openings.emplace(request().key, outbox, context_.key_service->now().wall);
+  return change;
 }
 
-// Leaves only the jobs that may overtake the first one, which doesn't fit. Those are replacements by name, since they
-// take the place of another message. Ordered jobs keep their order, as do jobs with the same name.
-void ImportCall::skip_blocked_jobs(const messages::OutboxPtr& outbox) {
-  std::set<std::string> replaceable;
-  for (const messages::MessagePtr& each : messages::messages_of(outbox))
-    if (!each->name.empty() && each->receiver == request().key) replaceable.insert(each->name);
-  Batch rest{.rows = {batch_.rows.read_at, {}}, .may_have_more = true};
-  bool has_skipped_ordered = false;
-  for (std::size_t i = 0; i < batch_.messages.size(); ++i) {
-    Message& message = batch_.messages[i];
-    if (i > 0 && replaceable.contains(message.name) && !(message.keeps_order && has_skipped_ordered)) {
-      rest.rows.numbers.push_back(batch_.rows.numbers[i]);
-      rest.messages.push_back(std::move(message));
-    } else {
-      has_skipped_ordered = has_skipped_ordered || message.keeps_order;
-      replaceable.erase(message.name);
-    }
-  }
-  batch_ = std::move(rest);
+void ImportCall::import_overtaking_jobs(Openings openings) {
+  if (openings.names.empty() && !openings.due_by) return refuse_full_outbox();
+  pass_ = openings.due_by ? Pass::using_reserve : Pass::replacing;
+  query_.run(
+      request().key,
+      [key = request().key, openings = std::move(openings)](store::Store& store) {
+        return read_overtaking_jobs(store, key, openings);
+      },
+      [this](EnqueuedJobs found) { import_jobs(std::move(found)); });
+}
+
+void ImportCall::refuse_full_outbox() {
+  if (context_.features->get<Worker>().full_outbox_throttle.due(Clock::now()))
+    obs::log(obs::Level::warn, "enqueue_blocked",
+             {{"key", request().key},
+              {"cause", "the key's outbox is full, so jobs from ringside_send are waiting in their table"},
+              {"remedy", "cancel some of its jobs, or spread them over several keys"}});
+  refuse({api::Code::outbox_full, "the key's outbox is full"});
 }
 
 // Takes fewer jobs if they don't all fit. The rest stay in their table, and so keep their order.
 std::optional<keys::Change> ImportCall::take_first_jobs(const messages::OutboxPtr& outbox) {
+  const std::size_t factor = pass_ == Pass::using_reserve ? limits::outbox_reserve_factor : 1;
   for (batch_.taken = batch_.messages.size(); batch_.taken > 0; batch_.taken /= 2) {
     keys::Change change;
     for (const Message& message : std::span(batch_.messages).first(batch_.taken)) {
@@ -126,7 +123,7 @@ std::optional<keys::Change> ImportCall::take_first_jobs(const messages::OutboxPt
         messages::add_on_dead_notice(change.operations, outbox,
                                      messages::on_dead_message(request().key, message, context_.rng));
     }
-    if (!messages::has_room(outbox, change.operations.of<MessageChange>())) continue;
+    if (!messages::has_room(outbox, change.operations.of<MessageChange>(), factor)) continue;
     Import rows = batch_.rows;
     rows.numbers.resize(batch_.taken);
     change.operations.add(std::move(rows));
@@ -138,14 +135,8 @@ std::optional<keys::Change> ImportCall::take_first_jobs(const messages::OutboxPt
 void ImportCall::on_edit_end(const worker::RowEdit::End& end) {
   const Batch batch = std::exchange(batch_, {});
   if (!end) return refuse(end.error());
-  if (batch.taken == 0 && !batch.is_stale) {
-    if (context_.features->get<Worker>().full_outbox_throttle.due(Clock::now()))
-      obs::log(obs::Level::warn, "enqueue_blocked",
-               {{"key", request().key},
-                {"cause", "the key's outbox is full, so jobs from ringside_send are waiting in their table"},
-                {"remedy", "cancel some of its jobs, or spread them over several keys"}});
-    return refuse({api::Code::outbox_full, "the key's outbox is full"});
-  }
+  if (batch.taken == 0 && !batch.is_stale)
+    return pass_ == Pass::in_order ? import_overtaking_jobs(*batch.openings) : refuse_full_outbox();
   for (const Message& message : std::span(batch.messages).first(batch.taken))
     if (message.is_dead())
       context_.features->get<Worker>().log.record_failure(request().key, message, message,

@@ -2,8 +2,7 @@
 // them into its outbox. Like any call for a key, it waits for a handover and follows a pin.
 #pragma once
 
-#include "daemon/enqueue/tables.hpp"
-#include "daemon/messages/model/outbox.hpp"
+#include "daemon/enqueue/waiting.hpp"
 #include "daemon/worker/state/key_call.hpp"
 
 namespace ringside::enqueue {
@@ -28,14 +27,19 @@ class ImportCall final : public worker::KeyCall {
     bool may_have_more = false;
     std::size_t taken = 0;  // how many of the messages the last edit has added
     bool is_stale = false;  // the last edit found that the key has had another import since the read
+    std::optional<Openings> openings{};  // set if the last edit found no room
   };
 
+  enum class Pass : std::uint8_t { in_order, replacing, using_reserve };
+
   void import_jobs(EnqueuedJobs);
+  void import_overtaking_jobs(Openings);
+  void refuse_full_outbox();
   [[nodiscard]] std::optional<keys::Change> change_for(const keys::StateSnapshot&);
   [[nodiscard]] std::optional<keys::Change> take_first_jobs(const messages::OutboxPtr&);
-  void skip_blocked_jobs(const messages::OutboxPtr&);
   void on_edit_end(const worker::RowEdit::End&);
 
+  Pass pass_ = Pass::in_order;  // one of the others follows if the first job has no room
   Batch batch_;
   worker::RowEdit row_edit_;
 };

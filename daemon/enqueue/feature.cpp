@@ -2,6 +2,7 @@
 
 #include "daemon/enqueue/call.hpp"
 #include "daemon/enqueue/worker.hpp"
+#include "daemon/messages/node.hpp"
 
 namespace ringside::enqueue {
 namespace {
@@ -19,7 +20,8 @@ class Node final : public worker::FeatureNode {
   ImportType part_type_;
 };
 
-std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup&) {
+std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup& setup) {
+  setup.earlier_features.get<messages::Node>().find_staged_jobs = find_named_jobs;
   return std::make_unique<Node>();
 }
 

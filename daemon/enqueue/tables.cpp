@@ -83,6 +83,46 @@ store::Answer<EnqueuedJobs> read_jobs(store::Sql& db, std::string_view key) {
   return found;
 }
 
+store::Answer<keys::Version> scan_jobs(store::Sql& db, std::string_view key, NumberRange range,
+                                       const std::function<void(EnqueuedJob)>& visit) {
+  static const std::string sql =
+      "SELECT number, sent_at, effect, "
+      "coalesce((SELECT last_import FROM ringside_state WHERE key = $1 AND slice = $2), 0) "
+      "FROM ringside_enqueued WHERE key = $1 AND slice = $2 AND number BETWEEN $3 AND $4 ORDER BY number "
+      "LIMIT " +
+      std::to_string(limits::scanned_rows);
+  keys::Version version;
+  auto done = db.select(sql, {store::key_text(key), ring::slice_of(key), range.first, range.last},
+                        [&](const store::ResultRow& row) {
+                          version = {row.number(3)};
+                          visit({row.number(0), row.time(1), std::string(row.text(2)), {}});
+                        });
+  if (!done) return std::move(done).error();
+  return version;
+}
+
+// If a row has gone since the scan, the key has had another import, so none of these jobs will be imported.
+store::Answer<void> read_bodies(store::Sql& db, std::string_view key, std::vector<EnqueuedJob>& jobs) {
+  static const std::string sql =
+      "SELECT body FROM ringside_enqueued WHERE key = $1 AND slice = $2 AND number = $3";
+  std::size_t count = 0;
+  for (std::size_t bytes = 0;
+       count < std::min(jobs.size(), limits::import_jobs) && bytes < limits::import_bytes; ++count) {
+    EnqueuedJob& job = jobs[count];
+    bool exists = false;
+    auto done = db.select(sql, {store::key_text(key), ring::slice_of(key), job.number},
+                          [&](const store::ResultRow& row) {
+                            job.body = row.text(0);
+                            exists = true;
+                          });
+    if (!done) return done;
+    if (!exists) break;
+    bytes += job.body.size();
+  }
+  jobs.resize(count);
+  return {};
+}
+
 // Each shard yields its own first rows, so only the first enqueued_page of all these are sure to have no gaps.
 store::Answer<store::Page<std::string>> keys_with_jobs(store::Sql& db, const ring::Slices& slices,
                                                        std::string_view after) {

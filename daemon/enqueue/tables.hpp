@@ -2,6 +2,8 @@
 // their keys' outboxes. A slice is one of the fixed ranges of key hashes by which rows are indexed.
 #pragma once
 
+#include <limits>
+
 #include "daemon/enqueue/model/imports.hpp"
 #include "daemon/store/part_tables.hpp"
 
@@ -23,6 +25,17 @@ struct EnqueuedJobs {
 };
 // Reads the key's first jobs, within limits::import_jobs and limits::import_bytes.
 [[nodiscard]] store::Answer<EnqueuedJobs> read_jobs(store::Sql&, std::string_view key);
+
+struct NumberRange {
+  std::int64_t first = std::numeric_limits<std::int64_t>::min(),
+               last = std::numeric_limits<std::int64_t>::max();
+};
+// Visits up to limits::scanned_rows of the key's jobs in the order of their calls, without their bodies. If there are
+// any, returns the key's LastImport::version from the same snapshot.
+[[nodiscard]] store::Answer<keys::Version> scan_jobs(store::Sql&, std::string_view key, NumberRange,
+                                                     const std::function<void(EnqueuedJob)>& visit);
+// Reads the bodies of jobs that scan_jobs() has found. Drops the last jobs if they exceed the limits of read_jobs().
+[[nodiscard]] store::Answer<void> read_bodies(store::Sql&, std::string_view key, std::vector<EnqueuedJob>&);
 
 // Lists the keys in these slices that have jobs and come after `after`, in the order of the store. The cost of a
 // page doesn't depend on how many jobs a key has.

@@ -194,6 +194,12 @@ void MessageEdit::cancel() {
   message_.body.reset();
 }
 
+// If the call is a retry, its earlier attempt may have been applied.
+void MessageEdit::on_query_failure(api::Problem problem) {
+  if (scope_.call.is_repeat) problem.code = api::Code::state_unconfirmed;
+  on_end_(std::move(problem));
+}
+
 void MessageEdit::report_result(const worker::RowEdit::End& end) {
   message_.body.reset();
   if (end && refusal_ && refusal_->code == api::Code::outbox_full && scope_.turn != 0)
@@ -272,14 +278,32 @@ void MessageEdit::change(const Scope& scope, Verb verb, MessageChoice choice) {
   scope_ = scope;
   verb_ = verb;
   choice_ = std::move(choice);
-  fetch_dead_letters();
+  inspect_row();
+}
+
+// A name may look like an id, so the query is only skipped for ids that the outbox has. A staged job may be about to
+// replace a message with the same name, so finding that message isn't enough.
+bool MessageEdit::must_fetch_staged_jobs(const keys::StateSnapshot& snapshot) const {
+  if (is_retry() || node_of(context_).find_staged_jobs == nullptr || choice_.name == alarm_name) return false;
+  if (!choice_.receiver.empty() && choice_.receiver != scope_.key) return false;
+  const OutboxPtr outbox = outbox_of(snapshot.parts);
+  return choice_.handles.empty() || std::ranges::none_of(messages_of(outbox), [this](const auto& each) {
+           return each->name != choice_.name && choice_.has(*each);
+         });
+}
+
+// A turn can't read its row again, so if the row is the older of the two, the commit decides.
+bool MessageEdit::are_staged_jobs_outdated(const keys::StateSnapshot& snapshot) const {
+  if (!staged_) return false;
+  const keys::Version current = staged_->version_in(snapshot.parts);
+  return scope_.turn != 0 ? staged_->version < current : staged_->version != current;
 }
 
 // Whether dead letters must be fetched from the store. A name refers to dead letters only if no pending
 // message has that name, or if this is a retry.
 bool MessageEdit::must_fetch_dead_letters(const keys::StateSnapshot& snapshot) const {
   const OutboxPtr outbox = outbox_of(snapshot.parts);
-  if (!outbox || outbox->dead == 0) return false;
+  if (!outbox || outbox->dead == 0 || staged_) return false;
   const auto pending =
       std::ranges::count_if(outbox->messages, [this](const auto& each) { return choice_.has(*each); });
   return choice_.handles.empty() ? pending == 0 || is_retry() : pending < std::ssize(choice_.handles);
@@ -287,23 +311,42 @@ bool MessageEdit::must_fetch_dead_letters(const keys::StateSnapshot& snapshot) c
 
 // The row is read first. That read completes only when every dead letter it has seen is in the store, so the
 // query cannot miss any.
-void MessageEdit::fetch_dead_letters() {
-  const auto inspect_row = [this](const keys::StateSnapshot& snapshot) {
+void MessageEdit::inspect_row() {
+  staged_.reset();
+  const auto inspect = [this](const keys::StateSnapshot& snapshot) {
+    needs_staged_jobs_ = must_fetch_staged_jobs(snapshot);
     needs_dead_letters_ = must_fetch_dead_letters(snapshot);
     return std::optional<keys::Change>();
   };
   const auto then = [this](const worker::RowEdit::End& end) {
     if (!end) return on_end_(end.error());
-    if (!needs_dead_letters_) return start_cancel_or_retry(std::nullopt);
-    query_.run(
-        scope_.key,
-        [key = std::string(scope_.key), choice = choice_](store::Store& store) {
-          return find_dead(store, key, choice);
-        },
-        [this](DeadMessages dead) { start_cancel_or_retry(std::move(dead)); });
+    needs_staged_jobs_ ? fetch_staged_jobs() : fetch_dead_letters();
   };
-  row_edit_.start(scope_.key, worker::RowEdit::Kind::read, inspect_row, then,
+  row_edit_.start(scope_.key, worker::RowEdit::Kind::read, inspect, then,
                   {.turn = scope_.turn, .call = {.is_repeat = scope_.call.is_repeat}});
+}
+
+// Jobs only move from there to the outbox, so one that this query misses is in the outbox by the time of the edit.
+void MessageEdit::fetch_staged_jobs() {
+  query_.run(
+      scope_.key,
+      [find = node_of(context_).find_staged_jobs, key = std::string(scope_.key),
+       name = choice_.name](store::Store& store) { return find(store, key, name); },
+      [this](std::optional<StagedJobs> found) {
+        staged_ = std::move(found);
+        fetch_dead_letters();
+      },
+      keys::QueryKind::read);
+}
+
+void MessageEdit::fetch_dead_letters() {
+  if (!needs_dead_letters_ || staged_) return start_cancel_or_retry(std::nullopt);
+  query_.run(
+      scope_.key,
+      [key = std::string(scope_.key), choice = choice_](store::Store& store) {
+        return find_dead(store, key, choice);
+      },
+      [this](DeadMessages dead) { start_cancel_or_retry(std::move(dead)); });
 }
 
 void MessageEdit::start_cancel_or_retry(std::optional<DeadMessages> dead) {
@@ -319,7 +362,8 @@ void MessageEdit::start_cancel_or_retry(std::optional<DeadMessages> dead) {
         return change_for_cancel_or_retry(snapshot, dead);
       },
       [this](const worker::RowEdit::End& end) {
-        end&& needs_dead_letters_ && !row_edit_.earlier() ? fetch_dead_letters() : report_result(end);
+        const bool starts_over = end && (needs_staged_jobs_ || needs_dead_letters_) && !row_edit_.earlier();
+        starts_over ? inspect_row() : report_result(end);
       },
       {.turn = scope_.turn, .call = scope_.call});
 }
@@ -327,6 +371,8 @@ void MessageEdit::start_cancel_or_retry(std::optional<DeadMessages> dead) {
 std::optional<keys::Change> MessageEdit::change_for_cancel_or_retry(const keys::StateSnapshot& snapshot,
                                                                     const std::optional<DeadMessages>& dead) {
   refusal_.reset();
+  needs_staged_jobs_ = are_staged_jobs_outdated(snapshot);
+  if (needs_staged_jobs_) return std::nullopt;
   const WallTime now = context_.key_service->now().wall;
   const OutboxPtr outbox = outbox_of(snapshot.parts);
   keys::Change change{.callers = scope_.callers};
@@ -353,7 +399,7 @@ std::optional<keys::Change> MessageEdit::change_for_cancel_or_retry(const keys::
          .dead_since = dead->since});
   if (is_retry()) cancel_on_dead_notices(chosen_dead_letters, outbox, changes);
   // Retrying a schedule's failed runs by its name must not also start an extra run.
-  bool is_found = !changes.empty();
+  bool is_found = !changes.empty() || staged_;
   if (is_retry() && (!is_found || !choice_.handles.empty())) {
     if (names_alarm && snapshot.alarm > now) change.alarm = now;
     is_found = run_waiting_messages(outbox, now, changes) || change.alarm || is_found;
@@ -372,7 +418,8 @@ std::optional<keys::Change> MessageEdit::change_for_cancel_or_retry(const keys::
   if (is_retry() && !chosen_dead_letters.empty() &&
       (due >= limits::outbox_messages / 4 || !has_room(outbox, changes)))
     refusal_ = outbox_full_error(*chosen_dead_letters.front());
-  if (needs_dead_letters_ || refusal_ || (changes.empty() && !change.alarm)) return std::nullopt;
+  if (needs_dead_letters_ || refusal_ || (changes.empty() && !change.alarm && !staged_)) return std::nullopt;
+  if (staged_) staged_->add_removal(change.operations);
   for (MessageChange& each : changes) change.operations.add(std::move(each));
   return change;
 }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "daemon/api/effects.hpp"
+#include "daemon/messages/staged_jobs.hpp"
 #include "daemon/messages/tables.hpp"
 #include "daemon/worker/state/row_edit.hpp"
 #include "daemon/worker/state/store_query.hpp"
@@ -60,7 +61,11 @@ class MessageEdit {
  private:
   [[nodiscard]] std::optional<keys::Change> change_for_send(const keys::StateSnapshot&,
                                                             keys::RepeatId repeat);
+  void inspect_row();
+  [[nodiscard]] bool must_fetch_staged_jobs(const keys::StateSnapshot&) const;
+  void fetch_staged_jobs();
   void fetch_dead_letters();
+  [[nodiscard]] bool are_staged_jobs_outdated(const keys::StateSnapshot&) const;
   void start_cancel_or_retry(std::optional<DeadMessages>);
   [[nodiscard]] bool must_fetch_dead_letters(const keys::StateSnapshot&) const;
   [[nodiscard]] std::optional<keys::Change> change_for_cancel_or_retry(const keys::StateSnapshot&,
@@ -69,6 +74,7 @@ class MessageEdit {
   bool run_waiting_messages(const OutboxPtr&, WallTime now, std::vector<MessageChange>&);
   [[nodiscard]] bool is_retry() const { return verb_ == Verb::retry; }
   [[nodiscard]] api::Problem outbox_full_error(const Message& dead) const;
+  void on_query_failure(api::Problem);
   void report_result(const worker::RowEdit::End&);
 
   worker::Context& context_;
@@ -78,10 +84,12 @@ class MessageEdit {
   keys::RepeatId sent_id_;
   Verb verb_{};
   MessageChoice choice_;
+  std::optional<StagedJobs> staged_;     // those that the cancellation has found
+  bool needs_staged_jobs_ = false;       // the last edit needs staged jobs from the store
   bool needs_dead_letters_ = false;      // the last edit needs dead letters from the store
   std::optional<api::Problem> refusal_;  // why the last edit was rejected
   worker::RowEdit row_edit_;
-  worker::StoreQuery query_{context_, on_end_};
+  worker::StoreQuery query_{context_, [this](api::Problem problem) { on_query_failure(std::move(problem)); }};
 };
 
 }  // namespace ringside::messages

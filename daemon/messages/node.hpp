@@ -14,6 +14,7 @@
 #include "daemon/messages/model/outboxes.hpp"
 #include "daemon/messages/model/permit_batch.hpp"
 #include "daemon/messages/model/queue_meter.hpp"
+#include "daemon/messages/staged_jobs.hpp"
 #include "daemon/messages/tables.hpp"
 #include "daemon/worker/exchange/feature.hpp"
 
@@ -46,6 +47,7 @@ class Node final : public worker::FeatureNode, keys::StorePoll {
   SharedDeliveries deliveries;
   SharedJobSlots job_slots;
   Outboxes outboxes;
+  FindStagedJobs find_staged_jobs = nullptr;  // a later feature may set this before the workers start
 
  private:
   // Called before the member serves any keys. Loads the paused paths.

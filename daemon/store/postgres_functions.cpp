@@ -88,18 +88,18 @@ bool advance_sequence(PgConnection& connection, const FoundFunction& found) {
                                           PgParameters::of(found.sequence)));
 }
 
-// One transaction, so that the function is never visible with its default privileges. After an error, the
-// connection has rolled it back.
-void install_function(PgConnection& connection, const PartTables& feature, const Function& function,
+// One transaction, so that the function is never visible with its default privileges. Returns false on error,
+// after the connection has rolled it back.
+bool install_function(PgConnection& connection, const PartTables& feature, const Function& function,
                       const std::string& store_id) {
   connection.send("BEGIN");
   connection.send(std::string("SET LOCAL lock_timeout = '") + longest_lock_wait + "'");
   connection.send("SET LOCAL idle_in_transaction_session_timeout = '10s'");
   connection.send("SET LOCAL citus.enable_ddl_propagation = off");  // only the coordinator gets the function
   // One member at a time. The first argument is "func" in ASCII.
-  if (!connection.ask("SELECT pg_advisory_xact_lock(1718972003, hashtext(current_schema()))")) return;
+  if (!connection.ask("SELECT pg_advisory_xact_lock(1718972003, hashtext(current_schema()))")) return false;
   const auto before = read_function(connection, feature, function, store_id);
-  if (!before) return;
+  if (!before) return false;
   if (!before->setup.empty()) connection.send(before->setup);
   connection.send("CREATE OR REPLACE FUNCTION " + before->name + std::string(function.declaration) +
                   " LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp"
@@ -110,14 +110,14 @@ void install_function(PgConnection& connection, const PartTables& feature, const
   connection.send("ALTER SEQUENCE " + before->sequence + " OWNER TO " + before->table_owner);
   const auto after =
       connection.results() ? read_function(connection, feature, function, store_id) : std::nullopt;
-  if (!after) return;
-  if (!before->stored_body && !advance_sequence(connection, *after)) return;  // the store may be a copy
+  if (!after) return false;
+  if (!before->stored_body && !advance_sequence(connection, *after)) return false;  // the store may be a copy
   // Anyone may call a new function, and ALTER DEFAULT PRIVILEGES can name further roles, as some hosted databases do
   // for their anonymous users.
   if (!before->stored_body)
     for (const std::string& grantee : after->grantees)
       connection.send("REVOKE ALL ON FUNCTION " + after->signature + " FROM " + grantee);
-  static_cast<void>(connection.ask("COMMIT"));
+  return static_cast<bool>(connection.ask("COMMIT"));
 }
 
 class PgSubscription final : public Subscription {
@@ -163,14 +163,20 @@ class PgSubscription final : public Subscription {
 
 }  // namespace
 
-Answer<void> install_functions(PgConnection& connection, const Schema& schema, const std::string& store_id) {
+Answer<void> install_functions(PgConnection& connection, const Schema& schema, const std::string& store_id,
+                               std::string& warning) {
   if (!connection.is_postgres()) return {};
   for (const PartTables* feature : schema.parts)
     for (const Function& function : feature->functions) {
-      if (const auto found = read_function(connection, *feature, function, store_id);
-          found && (!found->is_current() || found->has_other_owner))
-        install_function(connection, *feature, function, store_id);
+      const auto found = read_function(connection, *feature, function, store_id);
+      if (found && found->is_current() && !found->has_other_owner) continue;
+      if (found && install_function(connection, *feature, function, store_id)) continue;
       if (!connection.is_open()) return connection.failure();
+      warning =
+          "this member could not create or update the function " + std::string(function.name) +
+          " when it started (" + connection.message() +
+          "); if your app calls it, run `ringside state check STORE --write` as the tables' owner, who needs "
+          "CREATE on the schema and USAGE on the language plpgsql";
     }
   return {};
 }

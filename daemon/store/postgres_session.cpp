@@ -250,8 +250,11 @@ Answer<void> PgSession::prepare_tables(PgConnection& connection) {
         if (!done && !prepare_retry()) return std::move(done).error();
         continue;
       }
-    if (prepares != Options::Prepares::nothing && identity().id.empty())
-      if (auto done = install_functions(connection, schema(), has->identity->id); !done) return done;
+    if (prepares != Options::Prepares::nothing && identity().id.empty()) {
+      std::string warning;
+      if (auto done = install_functions(connection, schema(), has->identity->id, warning); !done) return done;
+      database_->set_function_warning(std::move(warning));
+    }
     return remember(std::move(*has->identity), has->has_citus);
   }
   return Failure{"the tables in " + connection.database() + " keep changing while ringside creates them"};
@@ -347,6 +350,7 @@ Answer<Status> PgSession::status() {
   status.incarnation += " " + std::to_string(identity().generation);
   status.layout = known_.shards;
   status.app = identity().app;
+  if (!worker_) status.warning = database_->function_warning();
   if (detour_)
     status.warning = "the worker " + worker_->address +
                      " is reached through the coordinator, which is slower: " + detour_cause_;

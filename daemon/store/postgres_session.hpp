@@ -47,6 +47,15 @@ class PgDatabase {
     const std::lock_guard lock(mutex_);
     known_.identity.generation = generation;
   }
+  // Why a function couldn't be installed; empty: all are in place.
+  [[nodiscard]] std::string function_warning() const {
+    const std::lock_guard lock(mutex_);
+    return function_warning_;
+  }
+  void set_function_warning(std::string warning) {
+    const std::lock_guard lock(mutex_);
+    function_warning_ = std::move(warning);
+  }
 
   const Options options;
   const std::shared_ptr<PgEndpoint> endpoint;  // of server 0
@@ -56,6 +65,7 @@ class PgDatabase {
  private:
   mutable std::mutex mutex_;
   Known known_;
+  std::string function_warning_;
 };
 
 // The store's contents according to the system catalog of server 0.

@@ -1,6 +1,6 @@
 """scripts/dev sim --mutations: do the tests find what is wrong? Faults of one line each are planted, one at a time, in a copy
 of the sources below the build folder. The simulator has to find those in membership (daemon/swim) within --count seeds, the
-unit tests those in the life of a request (daemon/forward, with --request).
+unit tests those in the life of a request (daemon/forward, with --request) and in daemon/enqueue (with --enqueue).
 Prints a table and the count; fails when fewer than --wanted are found.
 """
 import argparse
@@ -93,6 +93,16 @@ REQUEST_MUTATIONS = [
     ("requests that have waited are refused by a full owner", "request.cpp",
      "return routing_.has_waited() ? failed(facts, Outcome::not_executed) : give_up(Failure::limit);",
      "return give_up(Failure::limit);"),
+]
+
+# The same in daemon/enqueue. Each comment names the test of tests/unit/enqueue/imports_test.cpp that should find the fault.
+ENQUEUE_MUTATIONS = [
+    # "rows that were read before another import was stored are not imported"
+    ("rows are imported twice", "model/imports.cpp", "if (each.read_at != last_import(draft.before)) return false;", ""),
+    # "rows that were read before an erasure are not imported, but other changes don't matter"
+    ("an erased job is imported", "model/imports.cpp", "(imports.empty() && !draft.commit->change.erases)", "imports.empty()"),
+    # "an import deletes its rows, but not those that were committed after it read them"
+    ("an import deletes a row that was committed late", "tables.cpp", " && last[1] == *last + 1", ""),
 ]
 
 # The same in daemon/keys. tests/simulator/planted.py plants the faults of this list and the following ones.
@@ -338,6 +348,7 @@ SUITES = {
     "swim": ("daemon/swim", MUTATIONS, "release", "ringside_sim_tool", simulated),
     "request": ("daemon/forward", REQUEST_MUTATIONS, "dev", "test_core",
                 functools.partial(tested, "test_core", ["request_test", "routing_test", "outdated_test", "destinations_test"])),
+    "enqueue": ("daemon/enqueue", ENQUEUE_MUTATIONS, "dev", "test_enqueue", functools.partial(tested, "test_enqueue", ["imports_test"])),
 }
 
 
@@ -345,6 +356,7 @@ def main():
     parser = argparse.ArgumentParser(prog="scripts/dev sim --mutations", description=__doc__)
     parser.add_argument("--request", dest="suite", action="store_const", const="request", default="swim",
                         help="faults in the life of a request")
+    parser.add_argument("--enqueue", dest="suite", action="store_const", const="enqueue", help="faults in the import of jobs from SQL")
     parser.add_argument("--count", type=int, default=1000, help="seeds for each (1000)")
     parser.add_argument("--wanted", type=int, help="how many must be found (all but one)")
     parser.add_argument("--only", type=int, help="this number of the list alone")

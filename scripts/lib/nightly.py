@@ -133,6 +133,8 @@ PARTS = {
     "mutations": Part("whether the simulator finds the faults planted in the core", ["scripts/dev", "sim", "--mutations"]),
     "request-mutations": Part("whether the unit tests find the faults planted in the life of a request",
                               ["scripts/dev", "sim", "--mutations", "--request"]),
+    "enqueue-mutations": Part("whether the unit tests find the faults planted in the import of jobs from SQL",
+                              ["scripts/dev", "sim", "--mutations", "--enqueue"]),
     "simulator-planted": Part("whether the simulator of whole daemons finds the faults planted in them", ["tests/simulator/planted.py"]),
     "loss": Part("1,000 simulated hours of loss without a false alarm", ["scripts/dev", "sim", "--lossy-hours", "1000"]),
     "suite": Part("all groups, slow variants and runs under sanitizers, of which CI runs a part", ["scripts/test", "--nightly"]),

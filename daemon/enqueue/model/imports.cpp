@@ -1,6 +1,6 @@
 #include "daemon/enqueue/model/imports.hpp"
 
-#include "daemon/base/assert.hpp"
+#include <algorithm>
 
 namespace ringside::enqueue {
 
@@ -20,11 +20,14 @@ keys::Version last_import(const keys::Parts& parts) {
 // The store deletes a key's enqueued rows when the key is erased, so an erasure counts as an import.
 bool ImportType::apply(keys::Draft& draft) const {
   const auto imports = draft.operations.of<Import>();
-  RINGSIDE_ASSERT(imports.size() <= 1);
   if (draft.commit == nullptr || (imports.empty() && !draft.commit->change.erases)) return true;
-  if (!imports.empty() && imports.front().read_at != last_import(draft.before)) return false;
-  draft.set(LastImportPtr(new LastImport(
-      draft.version, imports.empty() ? std::vector<std::int64_t>() : imports.front().numbers)));
+  std::vector<std::int64_t> numbers;
+  for (const Import& each : imports) {  // a turn can cancel several times
+    if (each.read_at != last_import(draft.before)) return false;
+    numbers.insert(numbers.end(), each.numbers.begin(), each.numbers.end());
+  }
+  std::ranges::sort(numbers);
+  draft.set(LastImportPtr(new LastImport(draft.version, std::move(numbers))));
   return true;
 }
 

@@ -10,10 +10,11 @@
 
 namespace ringside::enqueue {
 
-// The operation of this feature, which deletes enqueued rows. It belongs in one change with their messages.
+// The operation of this feature, which deletes enqueued rows. It belongs in one change with their messages,
+// unless they are being cancelled.
 struct Import {
   keys::Version read_at;              // the key's LastImport::version in the store when the rows were read
-  std::vector<std::int64_t> numbers;  // identify the rows; ascending
+  std::vector<std::int64_t> numbers;  // identify the rows
 };
 
 // The part of a key's row.
@@ -21,7 +22,7 @@ struct LastImport final : keys::Part {
   LastImport(keys::Version of_commit, std::vector<std::int64_t> numbers)
       : version(of_commit), unstored(std::move(numbers)) {}
 
-  const keys::Version version;  // of the last commit that imported jobs or erased the key
+  const keys::Version version;  // of the last commit that imported or cancelled rows, or erased the key
   // The rows that this commit deletes, until the store has confirmed it. The next import can't begin before that.
   const std::vector<std::int64_t> unstored;
 
@@ -38,7 +39,7 @@ class ImportType final : public keys::PartType {
   ImportType() : PartType(type_tag<LastImport>) {}
 
   [[nodiscard]] bool apply(keys::Draft&) const override;
-  // An import is never part of a turn's transaction, so it doesn't count towards a turn's limits.
+  // In a turn the operation only deletes rows, so it doesn't count towards the turn's limits.
   [[nodiscard]] std::string add_usage(keys::TurnUsage&, const keys::Operations&) const override { return {}; }
 };
 

@@ -9,7 +9,7 @@ import unittest
 import pytest
 
 from keyed import WAIT_SECONDS
-from senders import Hold, OwnMembers, SharedMembersOnServer, call, cancel, retry
+from senders import Hold, OwnMembers, SharedMembersOnServer, call, cancel, respond, retry
 from store_case import logged, needs_pgbouncer, needs_postgres
 from stores import ON_CITUS, new_server, slice_of
 from support import metric, run
@@ -229,17 +229,61 @@ class Sending(Database, SharedMembersOnServer):
                                          WHERE key = 'styles' ORDER BY number; ROLLBACK""")
                     self.assertEqual(delays.splitlines(), [f"{round(seconds * 1000)}ms" for seconds in cases.values()])
 
-    def test_a_replacement_overtakes_a_job_that_has_no_room(self):
-        key = self.key(self.a)
+    def fill_outbox(self, key, waiting):
+        """Sends delayed jobs called later1, later2 and so on, of which the last ones have to wait in the table."""
         self.sql(f"SELECT count(ringside_send('{key}', '/in', '0', jsonb_build_object('name', 'later' || n, 'delay', '1h'))) "
-                 f"FROM generate_series(1, {OUTBOX + 1}) AS n")
-        self.wait(lambda: self.enqueued(key) == 1, "the outbox is full")
-        self.sql(f"{send(key, 1, name='first')}; {send(key, 2, name='later2')}; {send(key, 0, name='later1', delay='2040-01-01T00:00:00Z')}")
-        self.wait(lambda: self.enqueued(key) == 3, "the delayed replacement is imported")
-        self.assertEqual(self.bodies(key), [])  # job 2 must not overtake job 1
-        self.assertIn("2040-01-01T00:00:00.000Z", self.listed(key, "due"))
+                 f"FROM generate_series(1, {OUTBOX + waiting}) AS n")
+        self.addCleanup(call, self.a, "POST", f"/v1/state/{key}?erase=true")
+        self.wait(lambda: self.enqueued(key) == waiting, "the outbox is full")
+
+    def test_due_jobs_and_replacements_overtake_delayed_jobs_that_have_no_room(self):
+        key = self.key(self.a)
+        self.fill_outbox(key, waiting=300)
         self.wait(lambda: logged(self.a, "enqueue_blocked"), "the member warns")
-        self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").status, 200)
+        self.sql(f"""{send(key, 1)}; {send(key, 2, name='later2')}; {send(key, 3, name=f'later{OUTBOX + 290}')}; {send(key, 4)};
+                     {send(key, 0, name='later1', delay='2040-01-01T00:00:00Z')};
+                     {send(key, 9, name='later3', delay='0s')}; {send(key, 0, name='later3', delay='1h')}""")
+        self.wait_value(key, b"1234")
+        self.assertEqual(call(self.a, "GET", f"/v1/messages/{key}/later1").json()["due"], "2040-01-01T00:00:00.000Z")
+        self.sql(send(key, 5, delay="100ms"))
+        self.wait_value(key, b"12345")
+        self.assertEqual(self.sql(f"SELECT count(*) FROM (SELECT key FROM ringside_enqueued UNION ALL SELECT key FROM ringside_messages "
+                                  f"WHERE due > extract(epoch FROM now()) * 1000) AS jobs WHERE key = '{key}'"), str(OUTBOX + 300 - 2))
+
+    def test_a_replacement_does_not_overtake_a_job_without_a_delay(self):
+        hold = Hold(self, after=lambda _: 200)
+        key = self.key(self.a, hold)
+        self.fill_outbox(key, waiting=1)
+        self.sql(f"SELECT count(ringside_send('{key}', '/in', to_jsonb(n))) FROM generate_series(1, 251) AS n; "
+                 f"{send(key, 252, name='later2')}; {send(key, 0, name='later1', delay='2040-01-01T00:00:00Z')}")
+        self.wait(lambda: self.enqueued(key) == 3, "one batch and the delayed replacement are imported")
+        hold.release()
+        for number in *range(50, 252, 50), 252:
+            self.wait(lambda: str(number).encode() in self.bodies(key), f"job {number} arrives")
+        self.assertEqual(list(dict.fromkeys(map(int, self.bodies(key)))), list(range(1, 253)))
+
+    def test_a_job_can_be_cancelled_as_soon_as_it_is_committed(self):
+        key = self.key()
+        with self.session() as execute:
+            for number in range(40):
+                self.assertEqual(execute(send(key, number, name="n", delay="1h")), "")
+                self.assertEqual(cancel(self.a, key, "n").status, 204)
+        self.assertEqual((self.enqueued(key), self.listed(key), cancel(self.a, key, "n").status), (0, [], 404))
+
+    def test_a_job_that_waits_in_the_table_can_be_cancelled(self):
+        key, like_id = self.key(self.a), "0123456789abcdef" * 2
+        self.fill_outbox(key, waiting=10_010)
+        first, second, third, last = (f"later{OUTBOX + number}" for number in (1, 2, 3, 10_010))
+        self.sql(f"{send(key, name=like_id, delay='1h')}; {send(key, name=first, delay='1h')}")
+        self.assertEqual(call(self.b, "DELETE", f"/v1/messages/{key}/{first}?receiver=other").status, 404)
+        self.assertEqual([cancel(self.b, key, name).status for name in (first, first, last, like_id)], [204, 404, 204, 204])
+        self.assertEqual(self.enqueued(key), 10_008)
+        self.assertEqual(self.turn(key, respond({"cancel": second}, {"cancel": "none"})).status, 502)
+        self.assertEqual(self.enqueued(key), 10_008)
+        self.assertEqual(self.turn(key, respond({"cancel": third}, {"cancel": second})).status, 200)
+        self.assertEqual(self.enqueued(key), 10_006)
+        self.sql(send(key, name="later1", delay="1h"))
+        self.assertEqual([cancel(self.a, key, "later1").status for _ in range(2)], [204, 404])
 
     def test_any_other_invalid_job_is_dead_lettered_and_holds_up_nothing(self):
         key, dead = self.key(handler=lambda _: 200), sum(metric(host, 'ringside_messages_total{result="dead"}') for host in (self.a, self.b))
@@ -451,6 +495,8 @@ class Stores(Database, OwnMembers):
         password.write_text(self.server.password, encoding="ascii")
         self.start("a", "--state-password-file", password, store=store)
         self.assertEqual(self.post("k", b"1").status, 200)
+        [warning] = self.wait(lambda: logged(self.a, "store_warning"), "the member warns")
+        self.assertRegex(warning, "ringside_send.*permission denied for language plpgsql.*state check STORE --write")
         self.assertIn("ringside_send(text, text, jsonb, jsonb) is missing", self.command("check", store, "--password-file", password))
         self.assertNotIn("ringside_send", self.command("check", "--write", self.store))
         self.server.sql(send("k", 2))

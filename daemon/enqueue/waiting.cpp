@@ -1,0 +1,129 @@
+#include "daemon/enqueue/waiting.hpp"
+
+#include <algorithm>
+#include <map>
+
+#include "daemon/enqueue/limits.hpp"
+#include "daemon/messages/effects.hpp"
+#include "daemon/worker/request/fields.hpp"
+
+namespace ringside::enqueue {
+namespace {
+
+// Chooses the overtaking jobs from a key's rows, which it must see in the order of their calls. Jobs without a delay
+// keep their order, as do jobs with the same name.
+class Overtaking {
+ public:
+  explicit Overtaking(Openings openings) : openings_(std::move(openings)) {}
+
+  void consider(const api::Effect& effect, EnqueuedJob job) {
+    const std::string name(effect.get("name").value_or(""));
+    const auto delay = effect.get("delay");
+    const bool repeats = effect.get("every") || effect.get("cron"), keeps_order = !delay && !repeats;
+    const bool is_accepted = openings_.names.contains(name) || (!repeats && is_due(delay, job.sent_at));
+    if (held_names_.contains(name) || (keeps_order && (holds_ordered_ || !is_accepted))) {
+      holds_ordered_ = holds_ordered_ || keeps_order;
+      if (!name.empty()) held_names_.insert(name);
+    } else if (is_accepted) {
+      choose(name, std::move(job));
+    } else if (!name.empty()) {
+      skipped_[name].push_back(std::move(job));
+    }
+  }
+
+  [[nodiscard]] std::vector<EnqueuedJob> take_chosen() { return std::move(chosen_); }
+
+ private:
+  [[nodiscard]] bool is_due(std::optional<std::string_view> delay, WallTime sent_at) const {
+    if (!openings_.due_by || !delay) return openings_.due_by.has_value();
+    const auto due = worker::parse_alarm(*delay, sent_at);
+    return !due || *due <= *openings_.due_by;  // an invalid job is dead-lettered, so it needs no place
+  }
+
+  // The earlier rows with the job's name come along, or they would replace it later. So do the later ones, or it
+  // might run although it has been replaced.
+  void choose(const std::string& name, EnqueuedJob job) {
+    if (auto earlier = skipped_.extract(name))
+      std::ranges::move(earlier.mapped(), std::back_inserter(chosen_));
+    if (!name.empty()) openings_.names.insert(name);
+    chosen_.push_back(std::move(job));
+  }
+
+  Openings openings_;
+  std::vector<EnqueuedJob> chosen_;
+  std::map<std::string, std::vector<EnqueuedJob>> skipped_;  // by name; these only lack a place
+  bool holds_ordered_ = false;        // a job without a delay has to wait, and so do all later ones
+  std::set<std::string> held_names_;  // the names of those jobs
+};
+
+// Returns the operation that deletes the rows in this range that have this name.
+store::Answer<Import> named_rows(store::Sql& db, std::string_view key, std::string_view name,
+                                 NumberRange range) {
+  Import rows{};
+  for (std::size_t count = limits::scanned_rows; count == limits::scanned_rows;) {
+    count = 0;
+    const bool has_version =
+        !rows.numbers.empty();  // the oldest one counts, so that no import goes unnoticed
+    auto version = scan_jobs(db, key, range, [&](const EnqueuedJob& job) {
+      ++count;
+      range.first = job.number + 1;
+      if (job.effect.find(R"("name")") == std::string::npos) return;  // much cheaper than parsing
+      if (const auto effect = effect_of(key, job); effect && effect->get("name") == name)
+        rows.numbers.push_back(job.number);
+    });
+    if (!version) return std::move(version).error();
+    if (!has_version) rows.read_at = *version;
+  }
+  return rows;
+}
+
+}  // namespace
+
+std::optional<api::Effect> effect_of(std::string_view key, const EnqueuedJob& job) {
+  const std::array kinds{&messages::send_syntax()};
+  std::vector<api::Effect> effects;
+  const auto parsed = api::parse_effects("[" + job.effect + "]", kinds, effects);
+  if (!parsed || effects.size() != 1 || effects.front().subject() != key) return std::nullopt;
+  return std::move(effects.front());
+}
+
+store::Answer<std::optional<messages::StagedJobs>> find_named_jobs(store::Sql& db, std::string_view key,
+                                                                   std::string_view name) {
+  auto rows = named_rows(db, key, name, {});
+  // Searching a long backlog may take longer than the time between two imports, so get a fresh version.
+  if (rows && !rows->numbers.empty())
+    rows = named_rows(db, key, name, {rows->numbers.front(), rows->numbers.back()});
+  if (!rows) return std::move(rows).error();
+  std::optional<messages::StagedJobs> found;
+  if (!rows->numbers.empty())
+    found = messages::StagedJobs{rows->read_at, last_import, [removal = *rows](keys::Operations& operations) {
+                                   operations.add(Import(removal));
+                                 }};
+  return {boost::system::in_place_value, std::move(found)};
+}
+
+Openings::Openings(std::string_view key, const messages::OutboxPtr& outbox, WallTime now) {
+  std::size_t due = 0, due_bytes = 0;
+  for (const messages::MessagePtr& each : messages::messages_of(outbox)) {
+    if (!each->name.empty() && each->receiver == key && !each->is_detached) names.insert(each->name);
+    if (!each->keeps_order && each->failures == 0 && each->due > now) continue;
+    ++due;
+    due_bytes += each->bytes();
+  }
+  if (due < limits::import_jobs && due_bytes < limits::import_bytes) due_by = now;
+}
+
+// One statement scans the rows. With several, it could miss a job that commits in between, yet see a later one.
+store::Answer<EnqueuedJobs> read_overtaking_jobs(store::Sql& db, std::string_view key, Openings openings) {
+  Overtaking overtaking(std::move(openings));
+  auto version = scan_jobs(db, key, {}, [&](EnqueuedJob job) {
+    const auto effect = effect_of(key, job);
+    overtaking.consider(effect ? *effect : api::Effect{&messages::send_syntax()}, std::move(job));
+  });
+  if (!version) return std::move(version).error();
+  EnqueuedJobs found{*version, overtaking.take_chosen(), true};
+  if (auto done = read_bodies(db, key, found.jobs); !done) return std::move(done).error();
+  return found;
+}
+
+}  // namespace ringside::enqueue
