@@ -2892,6 +2892,7 @@ components:
         weight: {$ref: "#/components/schemas/Weight"}
         share: {$ref: "#/components/schemas/Share"}
         self: {type: boolean}
+        not_serving: {type: string, description: "why this node serves no keys, whatever its share; present only for this node itself, while it hasn't joined or is on the losing side of a partition"}
         kind:
           type: string
           enum: [ringside, ringpop-go, ringpop-node, unknown]

@@ -107,6 +107,8 @@ Json member_json(const View& view, const MemberView& member) {
   json["weight"] = member.weight;
   json["share"] = share_at(*view.ring, member.address);
   json["self"] = member.self;
+  // Such a node may still be in its own ring, so its status and share don't show that it serves nothing.
+  if (member.self && view.phase == Phase::joining) json["not_serving"] = view.phase_reason;
   json["kind"] = to_string(member.kind);
   if (!member.version.empty()) json["ringside_version"] = member.version;
   json["labels"] = labels_json(member.labels);

@@ -65,13 +65,6 @@ std::string status_line(const api::View& view) {
   return "";
 }
 
-// Returns the store's location. `state.store: file` means one file for this cluster's nodes on this machine.
-std::string store_location(const config::Config& config, const config::Environment& environment) {
-  if (config.state.store != "file") return config.state.store;
-  const auto folder = run::group_folder(environment, config.cluster);
-  return "file:" + (folder ? *folder : "/var/lib/ringside/" + config.cluster) + "/state.db";
-}
-
 // Raises the soft limit of open files to the hard limit, because each connection needs a descriptor.
 void raise_descriptor_limit() {
   rlimit limit{};
@@ -216,7 +209,7 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
   Result<void, std::string> open_store() {
     if (config_.state.store.empty()) return {};
     const store::Options options{.schema = &schema(),
-                                 .where = store_location(config_, process_.environment),
+                                 .where = run::store_location(config_, process_.environment),
                                  .app = config_.app.id,
                                  .fsync = config_.state.fsync,
                                  .password = store_password_};

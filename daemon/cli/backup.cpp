@@ -197,7 +197,7 @@ void restore_keys(const Context& cli) {
 }
 
 void renew_store(const Context& cli) {
-  expect_words(cli, 1, "renew STORE");
+  expect_words(cli, 1, "renew STORE, or renew -c FILE");
   check_source_exists(cli.words[1]);
   must(store::renew(options_of(cli, cli.words[1])));
   cli.err << "the store has a new generation\n";

@@ -193,7 +193,8 @@ read and change the state of keys, or manage a store
 if there was nothing to delete. Add --all to erase everything stored for the key, such as when you delete a user's data.
 
 `check STORE` tests whether a member could use the store from this host as this user, and whether a failover could lose
-changes. Write STORE as you would in state.store. It doesn't need a running node, and exits with 1 if the store is unusable.
+changes. Write STORE as you would in state.store, or pass your configuration with -c FILE instead. It doesn't need a running
+node, and exits with 1 if the store is unusable.
 
 `copy SOURCE TARGET` makes the target an exact copy of a snapshot of the source. Use it to take a backup, restore one, or
 move from a file to a database. It doesn't need a running node. The source can be in use unless it's on Citus, but the
@@ -217,6 +218,7 @@ and fails without writing.
   ringside state rm --all --prefix conv:eve:
   ringside state ls user:
   ringside state check postgres://app@db/shop
+  ringside state check -c ringside.yaml
   ringside state copy file:/var/lib/ringside/shop/state.db postgres://app@db/shop
   ringside state copy file:/var/lib/ringside/shop/state.db file:/backup/monday.db
   ringside state get user:42 --from file:/backup/monday.db
@@ -233,6 +235,7 @@ and fails without writing.
       --from STORE            with get and ls: read from this backup instead of the cluster
       --replace               with copy: overwrite a non-empty target; with restore: also clear keys missing from the backup; with import:
                               overwrite actors that already exist
+  -c, --config FILE           with check and renew: use the store and password file of this configuration instead of STORE
       --password-file FILE    with get, ls, check, copy, restore, renew and import: file containing the PostgreSQL password
       --dapr-app ID           with import: the app's Dapr app-id
       --write                 with import: actually write the actors to the store; with check: create the tables first

@@ -17,6 +17,7 @@ std::string join_or_default(const Json& list, const char* otherwise) {
 }
 
 std::string member_status(const Json& member) {
+  if (member.contains("not_serving")) return "not serving";
   if (member.value("damped", false)) return "damped";
   return member.value("unreachable", false) ? "unreachable" : text_at(member, "status");
 }
@@ -26,7 +27,8 @@ std::string member_app(const Json& member) {
 }
 
 std::string member_share(const Json& member) {
-  return member.at("in_ring").get<bool>() ? percent(member.at("share").get<double>()) : "-";
+  const bool has_keys = member.at("in_ring").get<bool>() && !member.contains("not_serving");
+  return has_keys ? percent(member.at("share").get<double>()) : "-";
 }
 
 std::string member_labels(const Json& member) {
@@ -172,7 +174,13 @@ std::string render_members(const Json& members, bool wide) {
                                    {"WEIGHT", "weight"},
                                    {"INCARNATION", "incarnation"}});
   columns.emplace_back("LABELS", member_labels);
-  return table_of(members, columns);
+  std::string text = table_of(members, columns);
+  for (const Json& member : members)
+    if (member.contains("not_serving"))
+      text += "\n" +
+              printable(text_at(member, "name") + " is not serving: " + text_at(member, "not_serving")) +
+              "\n";
+  return text;
 }
 
 std::string render_keyring(const Json& keyring) {

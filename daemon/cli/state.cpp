@@ -15,6 +15,7 @@
 #include "daemon/cli/messages.hpp"
 #include "daemon/cli/render.hpp"
 #include "daemon/config/syntax.hpp"
+#include "daemon/run/slots.hpp"
 #include "daemon/security/secret.hpp"
 #include "proto/http/message.hpp"
 #include "proto/http/syntax.hpp"
@@ -166,8 +167,22 @@ void list_keys(const Context& cli, const std::string& prefix) {
 
 // --- stores
 
+// Replaces -c FILE with the STORE argument and the --password-file that a member with that file would use.
+Context with_configured_store(Context cli) {
+  const auto file = cli.get("--config");
+  if (!file) return cli;
+  if (cli.words.size() > 1) throw Stop(usage, "specify either a store or -c FILE, not both");
+  const config::Config settings = load_settings(cli, std::array<std::string, 2>{"-c", *file}).config;
+  if (settings.state.store.empty())
+    throw Stop(usage, *file + " doesn't set state.store; set it there, or specify the store instead of -c");
+  cli.words.push_back(run::store_location(settings, cli.environment));
+  if (!cli.has("--password-file") && !settings.state.password_file.empty())
+    cli.flags.emplace_back("--password-file", settings.state.password_file);
+  return cli;
+}
+
 void check_store(const Context& cli) {
-  expect_words(cli, 1, "check STORE [--write]");
+  expect_words(cli, 1, "check STORE [--write], or check -c FILE [--write]");
   const std::string& where = cli.words[1];
   const store::Options options = options_of(cli, where);
   std::vector<store::Finding> findings;
@@ -316,10 +331,10 @@ void state(const Context& cli) {
   if (what == "set") return set_value(cli);
   if (what == "rm") return prefix ? remove_by_prefix(cli, *prefix) : remove_named_key(cli);
   if (what == "ls" && words.size() <= 2) return list_keys(cli, words.size() == 2 ? words[1] : "");
-  if (what == "check") return check_store(cli);
+  if (what == "check") return check_store(with_configured_store(cli));
   if (what == "copy") return copy_store(cli);
   if (what == "restore") return restore_keys(cli);
-  if (what == "renew") return renew_store(cli);
+  if (what == "renew") return renew_store(with_configured_store(cli));
   if (what == "import") return import_state(cli);
   if (what.find("://") != what.npos)  // not quoted, because a URL may contain a password
     throw Stop(usage, "put a subcommand before the store, as in `ringside state check STORE`");

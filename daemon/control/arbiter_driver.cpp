@@ -43,12 +43,16 @@ void ArbiterDriver::start() {
   if (!is_active_) return;
   verdict_.awaits_lease = true;
   keys::KeyService& service = plane_.workers_.key_service();
-  const std::string id = std::to_string(service.process);
+  const std::string id = process_id();
   std::optional<ownership::Admission> admission;
   if (plane_.store_seeds_) admission.emplace(id, !config::has_database(plane_.config));
   service.member_lease.open(
       id, [this] { plane_.post([this] { carry_out_decisions(); }); }, std::move(admission));
   timer_.after(limits::store_check);
+}
+
+std::string ArbiterDriver::process_id() const {
+  return std::to_string(plane_.workers_.key_service().process);
 }
 
 void ArbiterDriver::stop() {
@@ -77,7 +81,8 @@ void ArbiterDriver::on_view() {
     const auto status = gossip_status_of(row);
     const bool has_store = swim::label_of(row.labels, swim::store_label) == plane_.store.id;
     next.peers[row.address] = {status, has_store && reachable(row.status),
-                               std::string(swim::label_of(row.labels, ringpop::identity_label))};
+                               std::string(swim::label_of(row.labels, ringpop::identity_label)),
+                               std::string(swim::label_of(row.labels, swim::process_label))};
     // Keys that are pinned to a member move when it becomes absent or returns, even if the ring doesn't
     // change.
     constexpr auto absent = ownership::GossipView::Status::absent;

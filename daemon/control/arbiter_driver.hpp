@@ -27,6 +27,7 @@ class ArbiterDriver {
 
   void start();
   void stop();
+  [[nodiscard]] std::string process_id() const;  // identifies this process in the store and in gossip
   // A view is the snapshot of the members and the ring that the workers read.
   void on_view();  // call before the workers get the view
   void on_notice(const swim::Notice&);

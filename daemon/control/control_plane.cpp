@@ -407,7 +407,8 @@ void ControlPlane::set_store(std::string id, std::string trouble, bool lacks_con
     store.warnings = warnings;
     store.lacks_connections = lacks_connections;
     store.trouble = trouble;
-    if (!id.empty() && config.ring.identity == config::Identity::name) step(&swim::Node::set_store, id);
+    if (!id.empty() && config.ring.identity == config::Identity::name)
+      step(&swim::Node::set_store, id, arbiter_.process_id());
     if (!id.empty()) store.id = id;
     on_app();
   });

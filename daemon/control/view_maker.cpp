@@ -90,7 +90,8 @@ std::string outvoted_text(const std::string& by, const std::string& own_name) {
          "serves no keys; " +
          (by == own_name ? "both have the same name, so give each its own node.name, and a listen.peer or "
                            "advertise address that the other can reach"
-                         : "fix the network between them, or correct join.seeds");
+                         : "fix the network between them, give both the same cluster key "
+                           "(security.cluster_key_file), or correct join.seeds");
 }
 
 // join.alone would let each member serve all keys, so it is only suggested if no other cause is likely.

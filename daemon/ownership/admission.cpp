@@ -116,9 +116,7 @@ void Admission::update_watched_rows(Instant now, const std::vector<Presence>& ro
 
 GossipView::Status Admission::status_of(const Presence& row) const {
   const auto peer = gossip_view_->peers.find(row.address);
-  // Hosts can have the same address in different networks, such as a loopback address.
-  const bool is_known =
-      peer != gossip_view_->peers.end() && (peer->second.name.empty() || peer->second.name == row.name);
+  const bool is_known = peer != gossip_view_->peers.end() && peer->second.has_written(row);
   return is_known ? peer->second.status : GossipView::Status::absent;
 }
 

@@ -53,6 +53,11 @@ bool is_other_applicant(const Presence& row, const std::string& own_id) {
 
 // --- gossip
 
+bool GossipView::Peer::has_written(const Presence& row) const {
+  if (!process.empty()) return row.id == process || row.id == process + "-applicant";
+  return name.empty() || name == row.name;
+}
+
 void LeaseArbiter::on_gossip(Instant now, GossipView gossip_view) {
   using enum GossipView::Status;
   for (const auto& [address, before] : gossip_view_.peers) {
@@ -151,7 +156,7 @@ bool LeaseArbiter::vouches(Instant now) const {
 GossipView::Status LeaseArbiter::status_of(const Presence& row) const {
   using enum GossipView::Status;
   const auto peer = gossip_view_.peers.find(row.address);
-  if (peer == gossip_view_.peers.end()) return absent;
+  if (peer == gossip_view_.peers.end() || !peer->second.has_written(row)) return absent;
   return peer->second.status == gone && row.role == MemberRecord::Role::owner ? absent : peer->second.status;
 }
 

@@ -40,6 +40,11 @@ struct GossipView {
     Status status = Status::heard;
     bool should_have_row = false;  // the member is in the ring and uses the store, so it should have a row
     std::string name{};            // empty: unknown
+    std::string process{};         // the id of its process, as in its row; empty: unknown
+
+    // Whether a row with this member's address is its own. It may instead be from an earlier process, or from a
+    // host that has the same address in another network, such as a loopback address.
+    [[nodiscard]] bool has_written(const Presence&) const;
   };
 
   MemberRecord self{};

@@ -183,6 +183,12 @@ FolderResult group_folder(const config::Environment& environment, const std::str
   return FolderResult(FolderResult::in_place_value, base + "/ringside/" + group);
 }
 
+std::string store_location(const config::Config& config, const config::Environment& environment) {
+  if (config.state.store != "file") return config.state.store;
+  const auto folder = group_folder(environment, config.cluster);
+  return "file:" + (folder ? *folder : "/var/lib/ringside/" + config.cluster) + "/state.db";
+}
+
 FolderResult state_folder(const config::Environment& environment, const std::string& group, int slot) {
   const auto shared = group_folder(environment, group);
   if (!shared) return shared;

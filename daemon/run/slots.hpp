@@ -70,6 +70,9 @@ class Slot {
 [[nodiscard]] Result<std::string, std::string> group_folder(const config::Environment&,
                                                             const std::string& group);
 
+// Returns the store's location. `state.store: file` means one file for this cluster's nodes on this machine.
+[[nodiscard]] std::string store_location(const config::Config&, const config::Environment&);
+
 // Returns the folder for data that an instance keeps across restarts (node.data_dir), which is the subfolder
 // SLOT of group_folder(). Creates the folder if it is missing, and makes it inaccessible to other users. The
 // error is one sentence.

@@ -91,6 +91,9 @@ inline constexpr const char* store_label = "__store";
   return label_of(labels, store_label);
 }
 
+// The label that tells which of the store's rows is this member's lease (Config::process).
+inline constexpr const char* process_label = "__process";
+
 // The label that holds a member's ring.points. If it is missing or invalid, Ringpop's default applies.
 inline constexpr const char* points_label = "__points";
 [[nodiscard]] inline int points_of(const ringpop::Labels& labels) {

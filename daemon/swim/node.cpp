@@ -341,8 +341,9 @@ void Node::set_app_life(Now now, std::string life, Outbox& out) {
   update_self(now, out);
 }
 
-void Node::set_store(Now now, std::string store, Outbox& out) {
+void Node::set_store(Now now, std::string store, std::string process, Outbox& out) {
   config_.store = std::move(store);
+  config_.process = std::move(process);
   update_self(now, out);
 }
 

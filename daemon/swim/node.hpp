@@ -83,9 +83,9 @@ class Node {  // not thread-safe; does no I/O, reads no clock and invokes no cal
   // `is_urgent` is set.
   void set_app(Now, App, Outbox&, bool is_urgent = false);
 
-  void set_app_life(Now, std::string life, Outbox&);      // sets Config::app_life
-  void set_store(Now, std::string store, Outbox&);        // sets Config::store
-  void set_actor_types(Now, std::string types, Outbox&);  // sets Config::actor_types
+  void set_app_life(Now, std::string life, Outbox&);                     // sets Config::app_life
+  void set_store(Now, std::string store, std::string process, Outbox&);  // sets these fields of Config
+  void set_actor_types(Now, std::string types, Outbox&);                 // sets Config::actor_types
   // Replaces Config::labels and weight. A change is gossiped with a new incarnation.
   void set_labels_and_weight(Now, ringpop::Labels labels, int weight, Outbox&);
 

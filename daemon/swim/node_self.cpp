@@ -27,6 +27,7 @@ ringpop::Labels own_labels(const Config& config, const char* reason, bool gone =
   if (config.points != limits::ringpop_points)
     labels.emplace_back(points_label, std::to_string(config.points));
   if (!config.store.empty()) labels.emplace_back(store_label, config.store);
+  if (!config.process.empty()) labels.emplace_back(process_label, config.process);
   if (!config.actor_types.empty()) labels.emplace_back(actors_label, config.actor_types);
   if (!config.app_life.empty()) labels.emplace_back(life_label, config.app_life);
   if (reason != nullptr) labels.emplace_back(app_label, reason);

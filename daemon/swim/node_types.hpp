@@ -23,6 +23,7 @@ struct Config : Settings {
   int weight = 1;              // multiplies the member's ring points; must be 1 if `name` is empty
   App app_state = App::ready;  // the app's state when the node starts
   std::string store{};         // id of the state store; empty: there is none
+  std::string process{};       // id of this process in the store; empty: not gossiped
   std::string actor_types{};   // the app's actor types, as the value of actors_label; empty: none
   std::string app_life{};      // changes when the app loses its in-memory state; empty: not gossiped
   int points = limits::ringpop_points;  // ring.points; any other value requires a `name`

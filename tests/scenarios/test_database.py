@@ -183,6 +183,41 @@ class Database(ScenarioTest):
         named, failed = re.search(r" at (\S+) is running .* cannot join it \((\S+): ", stranger.obstacle()).groups()
         self.assertEqual(named, failed)
 
+    def assert_blames_the_key(self, host, holder):
+        cause = f"the member {holder.name} at {holder.peer} is running"
+        wait_until(lambda: any(all(part in line for part in ('"error"', '"join_failing"', cause, "a different cluster key"))
+                               for line in log_of(host).splitlines()),
+                   WAIT_SECONDS, f"{host.name} logs an error about the key", self.running())
+
+    def listed(self, host):
+        """The output of `ringside members` on that host."""
+        return subprocess.run(host.namespace.enter(host.binary, "members", "--addr", host.api_address), env=clean_environment(),
+                              capture_output=True, text=True, timeout=WAIT_SECONDS, check=True).stdout
+
+    def assert_listed_as_locked_out(self, host):
+        self.assertRegex(self.listed(host), rf"(?s){host.name} +not serving [^%\n]*\n.*{host.name} is not serving: .*n1.*cluster key")
+
+    def test_a_member_that_finds_the_wrong_key_in_charge_says_so(self):
+        stranger, member = self.members(2)
+        stranger.flags = self.flags(key="other-key")
+        self.start_together([stranger])
+        member.start_daemon()
+        self.wait_shut_out(member, "n1 at")
+        self.assert_listed_as_locked_out(member)
+        self.assert_blames_the_key(member, stranger)
+
+    def test_a_member_that_is_outvoted_by_the_wrong_key_says_so(self):
+        stranger, member = self.members(2)  # the stranger's name wins a partition
+        stranger.flags = self.flags(key="other-key")
+        self.start_together([member])
+        self.assertRegex(self.listed(member), r"n2 +alive .* 100.0%")
+        os.kill(member.daemon.pid, signal.SIGSTOP)
+        self.start_together([stranger])
+        os.kill(member.daemon.pid, signal.SIGCONT)
+        wait_until(lambda: "cannot reach n1" in member.obstacle(), WAIT_SECONDS, "n2 is outvoted", self.running())
+        self.assert_listed_as_locked_out(member)
+        self.assert_blames_the_key(member, stranger)
+
     def test_of_two_hosts_with_the_same_name_and_address_only_one_keeps_serving(self):
         first, second = hosts = self.members(2)
         first.flags = second.flags = self.flags(key=None)
@@ -197,6 +232,30 @@ class Database(ScenarioTest):
         os.kill(first.daemon.pid, signal.SIGCONT)
         wait_until(lambda: sorted(("same name" in host.obstacle(), host.ready()) for host in hosts) == [(False, True), (True, False)],
                    WAIT_SECONDS, "one serves, and the other says why it doesn't", self.running())
+
+    def test_of_two_identical_hosts_with_several_members_only_one_keeps_serving(self):
+        members = self.members(4)
+        first, second = hosts = members[:2], members[2:]
+        for host in hosts:
+            for index, member in enumerate(host):
+                member.namespace, member.flags = host[0].namespace, self.flags(key=None)
+                command = [f"web{index}" if word == member.name else word for word in member.agent_command()]
+                member.agent_command = [*command, "--listen-peer", f"127.0.0.1:{7601 + index}"].copy
+
+        def start(host):
+            self.start(host)
+            wait_until(lambda: all(member.ready() and len(member.members()) == 2 for member in host), WAIT_SECONDS,
+                       "the host's members are a cluster", self.running())
+
+        start(first)
+        for member in first:
+            os.kill(member.daemon.pid, signal.SIGSTOP)
+        start(second)
+        for member in first:
+            os.kill(member.daemon.pid, signal.SIGCONT)
+        wait_until(lambda: any(all(member.ready() for member in winner) and all("cannot reach" in member.obstacle() for member in loser)
+                               for winner, loser in (hosts, hosts[::-1])),
+                   WAIT_SECONDS, "one host serves, and the other doesn't", self.running())
 
     def test_two_hosts_that_both_listen_on_loopback_do_not_both_serve(self):
         first, second = self.members(2)

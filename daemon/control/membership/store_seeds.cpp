@@ -30,7 +30,16 @@ void StoreSeeds::retry() {
     plane_.step(&swim::Node::join, addresses);
   else if (!addresses.empty())
     plane_.heal_with({addresses[next_index_++ % addresses.size()]}, nullptr);
+  log_obstacle();
+}
 
+// A refusal is an error, because it lasts until an operator steps in.
+void StoreSeeds::log_obstacle() {
+  if (const std::string cause = refusal(); !cause.empty()) {
+    if (std::exchange(logged_subject_, cause) != cause)
+      obs::log(obs::Level::error, "join_failing", {{"cause", cause}});
+    return;
+  }
   const bool is_stuck = verdict_.is_alive ? !last_error().empty() : verdict_.refused_by.has_value();
   if (!is_stuck || plane_.config.join.alone) return;
   const std::string subject = verdict_.is_alive ? verdict_.waits_for->address : "an earlier refusal";
@@ -54,16 +63,34 @@ void StoreSeeds::on_response(CallId call, const Result<ringpop::Response>& respo
     errors_.erase(address);
     return;
   }
-  errors_[address] = address + ": " + (response ? rejection->message : response.error().message());
-  if (response ? rejection->type == "ringside.not-its-name"
-               : response.error() == make_error_code(Errc::turned_away))
-    plane_.workers_.key_service().member_lease.on_refusal(address);
+  const bool is_refusal = response ? rejection->type == "ringside.not-its-name"
+                                   : response.error() == make_error_code(Errc::turned_away);
+  errors_[address] = {address + ": " + (response ? rejection->message : response.error().message()),
+                      is_refusal};
+  if (is_refusal) plane_.workers_.key_service().member_lease.on_refusal(address);
 }
 
 std::string StoreSeeds::last_error() const {
   if (verdict_.waits_for->address == plane_.self) return "this node has the same address";
   const auto found = errors_.find(verdict_.waits_for->address);
-  return found == errors_.end() ? "" : found->second;
+  return found == errors_.end() ? "" : found->second.text;
+}
+
+std::string StoreSeeds::refusal() const {
+  for (const auto& [address, name] : to_contact_) {
+    const bool is_awaited =
+        verdict_.is_alive && !plane_.config.join.alone && verdict_.waits_for->address == address;
+    const bool has_won = !name.empty() && name == plane_.arbiter_.verdict().outvoted_by;
+    const auto error = errors_.find(address);
+    if ((is_awaited || has_won) && error != errors_.end() && error->second.is_refusal)
+      return "the member " + name + " at " + address +
+             " is running and uses the same store (state.store), but this node cannot join it (" +
+             error->second.text +
+             "), so this node serves no keys; the usual cause is a different cluster key, so give all "
+             "members the same cluster key (security.cluster_key_file) or CA, and the same app.id; if " +
+             name + " has the wrong one, stop it and then restart this node";
+  }
+  return "";
 }
 
 std::string StoreSeeds::obstacle() const {
@@ -82,6 +109,7 @@ std::string StoreSeeds::obstacle() const {
   if (!verdict_.is_alive)
     return "the store (state.store) lists " + member +
            ", and this node is waiting for it to respond or for its lease to expire; try again in a moment";
+  if (std::string text = refusal(); !text.empty()) return text;
   const auto address = parse_address(verdict_.waits_for->address);
   const bool may_be_local = (address && address->is_loopback()) || verdict_.waits_for->address == plane_.self;
   return member + " is running and uses the same store (state.store), but this node cannot join it" +

@@ -28,15 +28,23 @@ class StoreSeeds {
   [[nodiscard]] std::string obstacle() const;
 
  private:
+  struct JoinError {
+    std::string text;
+    bool is_refusal = false;  // the process there has rejected our key or certificate
+  };
+
   [[nodiscard]] std::string last_error() const;  // requires verdict_.waits_for
+  // Explains that a running member keeps this one from serving and rejects its key. Empty if none does.
+  [[nodiscard]] std::string refusal() const;
+  void log_obstacle();
 
   ControlPlane& plane_;
   ownership::Admission::Verdict verdict_;
   ownership::AddressBook to_contact_;
-  std::size_t next_index_ = 0;                 // the item of to_contact_ to try next
-  std::map<CallId, std::string> joins_;        // the addresses of the joins that await a response
-  std::map<std::string, std::string> errors_;  // why the last join failed, for addresses in to_contact_
-  std::string logged_subject_;                 // what the last warning was about
+  std::size_t next_index_ = 0;               // the item of to_contact_ to try next
+  std::map<CallId, std::string> joins_;      // the addresses of the joins that await a response
+  std::map<std::string, JoinError> errors_;  // why the last join failed, for addresses in to_contact_
+  std::string logged_subject_;               // what the last log event was about
 };
 
 }  // namespace ringside::control

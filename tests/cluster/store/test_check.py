@@ -32,6 +32,14 @@ class Checks:
         self.wait_logged(host, "store_works", made)
         self.assertEqual(self.check(self.store)["error"], "")
 
+    def test_the_store_can_come_from_a_configuration_file(self):
+        file = self.folder / "ringside.yaml"
+        file.write_text(f"state:\n  store: '{self.store}'\n", encoding="utf-8")
+        self.assertEqual(self.check("-c", file, "--write")["error"], "")
+        before = self.select("SELECT * FROM ringside_store")
+        self.assertEqual(run("state", "renew", "--config", file)[0], 0)
+        self.assertNotEqual(self.select("SELECT * FROM ringside_store"), before)
+
     def test_a_missing_table_is_an_error_and_is_not_created(self):
         self.create_tables()
         self.execute("DROP TABLE ringside_answers")
@@ -72,6 +80,26 @@ class Urls(unittest.TestCase):
 
 
 class File(Checks, FileTest):
+    def test_a_configuration_is_read_as_a_member_reads_it(self):
+        file = self.folder / "ringside.yaml"
+        file.write_text("cluster: shop\nstate:\n  store: file\n", encoding="utf-8")
+        for variables, path in (({"XDG_STATE_HOME": str(self.folder)}, self.folder / "ringside/shop/state.db"),
+                                ({"RINGSIDE_STATE_STORE": self.store}, self.file)):
+            code, output, errors = run("state", "check", "-c", file, "--write", env=variables)
+            self.assertEqual(code, 0, output + errors)
+            self.assertTrue(path.exists())
+
+    def test_a_configuration_that_does_not_settle_the_store_is_refused(self):
+        file = self.folder / "ringside.yaml"
+        for text, words, advice in (("cluster: shop", ["check"], "doesn't set state.store"),
+                                    ("state: {stor: file}", ["check"], "stor"),
+                                    ("state: {store: file}", ["check", self.store], "not both"),
+                                    ("state: {store: file}", ["ls"], "is for check or renew")):
+            file.write_text(text, encoding="utf-8")
+            code, _, errors = run("state", *words, "-c", file)
+            self.assertEqual(code, 2, errors)
+            self.assertIn(advice, errors)
+
     def test_a_new_file_is_fit_and_is_not_created(self):
         self.assertEqual(self.check(self.store)["error"], "")
         self.assertEqual(list(self.folder.iterdir()), [])
@@ -83,6 +111,15 @@ class File(Checks, FileTest):
 
 
 class Server(Checks, ServerTest):
+    def test_the_password_file_of_a_configuration_is_used_unless_a_flag_overrides_it(self):
+        file, right, wrong = (self.folder / name for name in ("ringside.yaml", "right", "wrong"))
+        for path, password in (right, self.server.password), (wrong, "not the password"):
+            path.touch(mode=0o600)
+            path.write_text(password, encoding="utf-8")
+        file.write_text(f"state:\n  store: '{self.store}'\n  password_file: {wrong}\n", encoding="utf-8")
+        self.assertIn("password", self.check("-c", file)["error"])
+        self.assertEqual(self.check("-c", file, "--password-file", right)["error"], "")
+
     def test_an_empty_database_is_fit_and_stays_empty_and_a_risky_setting_is_a_warning(self):
         found = self.check(self.store)
         self.assertEqual((found["error"], self.tables()), ("", []))

@@ -159,12 +159,14 @@ TEST_CASE("an applicant waits for a member that owns no keys, because it may get
   CHECK(world.admitted() == "");
 }
 
-TEST_CASE("a peer with a running member's address but another name doesn't stand for that member") {
+TEST_CASE(
+    "a peer with a running member's address but another name or process doesn't stand for that member") {
   World world;
   world.add_lease("x", "loopback");
   world.renewing = "x";
   auto& one = world.start("a");
-  one.gossip_view.peers["loopback"] = {.name = "b"};
+  one.gossip_view.peers["loopback"] =
+      GENERATE(GossipView::Peer{.name = "b"}, GossipView::Peer{.name = "x", .process = "another"});
   one.admission.on_gossip(one.gossip_view);
   world.pass(1min);
   CHECK(world.admitted() == "");

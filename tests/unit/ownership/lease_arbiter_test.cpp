@@ -239,6 +239,39 @@ TEST_CASE("of two running processes with the same name and address, exactly one 
   CHECK((world.serving() == "b" && world.confirms('b')));
 }
 
+TEST_CASE("of hosts whose members have the same addresses, exactly one keeps serving") {
+  const bool has_same_names = GENERATE(true, false);
+  const auto hosts = GENERATE(Addresses{"ab", "cd"}, Addresses{"bc", "ad"}, Addresses{"def", "abc"},
+                              Addresses{"cd", "ab", "ef"}, Addresses{"ab", "cde"});
+  CAPTURE(has_same_names, hosts);
+  World world("");
+  for (const std::string& host : hosts) {
+    for (const char name : host) world.start({name});
+    for (std::size_t i = 0; i < host.size(); ++i) {
+      GossipView& view = world.at(host[i]).gossip_view;
+      const auto name_of = [&](std::size_t at) {
+        return has_same_names ? "web" + std::to_string(at) : host.substr(at, 1);
+      };
+      view.self.name = name_of(i);
+      view.self.address = std::to_string(i);
+      view.self.ring = has_same_names ? std::ssize(host) : host[0];
+      view.peers.clear();
+      for (std::size_t other = 0; other < host.size(); ++other)
+        if (other != i)
+          view.peers[std::to_string(other)] = {Status::heard, true, name_of(other), host.substr(other, 1)};
+      world.at(host[i]).arbiter.on_gossip(world.now, view);
+    }
+    world.pass(20s);
+  }
+  const std::string winner = world.serving();
+  REQUIRE(std::ranges::count(hosts, winner) == 1);
+  for (int i = 0; i < 600; ++i, world.pass(50ms)) REQUIRE(world.serving() == winner);
+  for (const char name : winner) world.at(name).runs = false;
+  world.pass(20s);
+  REQUIRE(std::ranges::count(hosts, world.serving()) == 1);
+  CHECK(world.confirms(world.serving()[0]));
+}
+
 TEST_CASE(
     "a doubt begins with the suspicion, and ends when the rings are equal and the earlier turns are over") {
   World world("abc");
