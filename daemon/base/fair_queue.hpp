@@ -102,6 +102,12 @@ class FairQueue {
     return {flow, std::prev(waiting.end())};
   }
 
+  // Lets a waiting entry go before the other entries of its flow.
+  void move_to_front(Ticket ticket) {
+    auto& waiting = ticket.flow->second.waiting;
+    waiting.splice(waiting.begin(), waiting, ticket.entry);
+  }
+
   void remove(Ticket ticket) {
     auto& waiting = ticket.flow->second.waiting;
     waiting.erase(ticket.entry);

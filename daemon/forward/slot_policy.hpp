@@ -194,8 +194,6 @@ class SlotPolicy {
       if (!is_request_overdue_) requests = without_last_slot(request);
       // We can't tell whose calls are whose, so all of them count against jobs and events. A backlog also leaves room for
       // a call that hasn't been made yet, or that call would have to take the spare slot.
-      first_calls =
-          std::min(without_last_slot(call), at_least_one(left_by(running(job) + running(event) + spare)));
       events = std::min(events, at_least_one(left_by(for_jobs + calls())));
       const std::size_t kept_from_jobs = job_load ? calls() : at_least_one(calls()) + spare;
       jobs = std::min(jobs, at_least_one(left_by(running(event) + kept_from_jobs)));
@@ -203,7 +201,12 @@ class SlotPolicy {
       const bool admits_job = job_load.value_or(2) < 2, admits_event = event_load.value_or(2) < 2;
       if (admits_job) jobs = std::max(jobs, left_by(running() - running(job)));
       if (admits_event) events = std::max(events, std::min(without_last_slot(event), left_by(for_jobs)));
-      if (admits_job || admits_event) first_calls = at_least_one(first_calls - 1);
+      // Calls leave the spare slot alone, unless one of them would otherwise be refused.
+      first_calls = without_last_slot(call);
+      if (!may_be_deadlocked()) {
+        if (admits_job || admits_event) --first_calls;
+        first_calls = at_least_one(std::min(first_calls, left_by(running(job) + running(event) + spare)));
+      }
       if (waiting(request) > 0) {  // or they would take the slot that the request has to leave free
         events = std::min(events, without_last_slot(event));
         jobs = std::min(jobs, without_last_slot(job));

@@ -48,10 +48,15 @@ worker::Next JobSlotStage::on_app() {
   return act(forward::CountAsQueued{});  // or a backlog could use up forward.in_flight
 }
 
+// A delivery that has to wait for its key is admitted too, or it would hold up its queue at the sender.
 void JobSlotStage::on_wake() {
+  std::unique_lock lock(worker_.shared_.mutex);
+  const bool has_slot = state() == JobSlots::State::running;
+  lock.unlock();
+  exchange_.downstream().admitted();
+  if (!has_slot) return;
   stop_waiting();
   limit_key_wait();
-  exchange_.downstream().admitted();
   slow_timer_.after(limits::job_slow_time);
   act(forwarding_.key_free(exchange_.facts()));
 }
@@ -88,13 +93,12 @@ void JobSlotStage::release() {
     start_others(now);
   }
   slots_ = nullptr;
-  if (!waits_at_) return;
-  stop_waiting();
-  worker_.wakeups_.cancel(*this);
+  if (waits_at_) stop_waiting();
 }
 
 void JobSlotStage::stop_waiting() {
   worker_.waiting_.erase(*std::exchange(waits_at_, std::nullopt));
+  worker_.wakeups_.cancel(*this);
 }
 
 void JobSlotStage::start_others(Instant now) {

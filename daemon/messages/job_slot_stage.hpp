@@ -63,7 +63,7 @@ class JobSlotStage final : public worker::Stage, JobSlots::Entry, worker::Wakeup
  private:
   friend class WorkerJobSlots;
 
-  void on_wake() override;  // the waiting delivery has got its slot
+  void on_wake() override;  // the waiting delivery has got its slot, or now waits for its key
   void stop_waiting();
   void reclaim_slot_if_slow();
   void limit_key_wait();

@@ -72,6 +72,7 @@ void JobSlots::release_key(Entry& entry) {
   if (const auto next = places_.pop()) {
     (*next)->has_place_ = true;
     queue_for_slot(**next);
+    slots_.move_to_front((*next)->ticket_);  // or it would hold its place while a whole backlog runs
   }
   keys_.release(entry.queue_and_key_);
   entry.queue_and_key_.clear();
@@ -87,14 +88,9 @@ bool JobSlots::take_place(Entry& entry) {
 }
 
 JobSlots::Entry* JobSlots::start_next(Instant now) {
-  while (Entry* const next = slots_.pop().value_or(nullptr)) {
-    if (take_place(*next)) {
-      start(*next, now);
-      return next;
-    }
-    slots_.release(next->queue_);
-  }
-  return nullptr;
+  Entry* const next = slots_.pop().value_or(nullptr);
+  if (next != nullptr) take_place(*next) ? start(*next, now) : slots_.release(next->queue_);
+  return next;
 }
 
 Instant JobSlots::reclaim(Entry& entry, Instant now) {

@@ -57,7 +57,7 @@ class JobSlots {
   void leave(Entry&, Instant now);  // call start_next() afterwards
   // For a running entry whose turn was aborted: lets the next entry of its key compete. Call start_next() afterwards.
   void release_key(Entry&);
-  // Starts a waiting entry and returns it. Null: none can start.
+  // Returns the entry whose turn it is, which now either runs or waits for its key. Null: none can start.
   [[nodiscard]] Entry* start_next(Instant now);
 
   // Takes the slot of a running entry if it has become slow, so that hanging handlers don't block other keys. Returns

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <map>
 
 #include "daemon/messages/model/message.hpp"
@@ -15,24 +16,34 @@ namespace ringside::messages {
 class KeyWaits {
  public:
   [[nodiscard]] Millis limit_for(const Message& job) const {
-    const auto at = limits_.find(name_of(job));
-    return at == limits_.end() ? limits::permit_key_wait : at->second;
+    Millis limit = limits::permit_key_wait;
+    for (const std::string& name : names_of(job))
+      if (const auto at = limits_.find(name); at != limits_.end()) limit = std::max(limit, at->second);
+    return limit;
   }
 
-  [[nodiscard]] bool has_waited(const Message& job) const { return limits_.contains(name_of(job)); }
+  [[nodiscard]] bool has_waited(const Message& job) const { return limit_for(job) > limits::permit_key_wait; }
 
   // Call when a job returns its permit because the key is busy.
   void extend(const Message& job) {
     const Millis longer = std::min<Millis>(4 * limit_for(job), limits::timeout_max);
     if (limits_.size() >= limits::remembered_key_waits)
       limits_.clear();  // cancelled jobs leave their entries behind
-    limits_[name_of(job)] = longer;
+    for (const std::string& name : names_of(job)) limits_[name] = longer;
   }
-  void reset(const Message& job) { limits_.erase(name_of(job)); }  // call when a job has got the key's turn
+
+  // Call when a job has got the key's turn.
+  void reset(const Message& job) {
+    if (limits_.empty()) return;
+    for (const std::string& name : names_of(job)) limits_.erase(name);
+  }
 
  private:
-  // A queue's jobs for one key share their progress, because any of them may be the next to get a permit.
-  [[nodiscard]] static std::string name_of(const Message& job) { return job.queue + " " + job.receiver; }
+  // A queue's jobs for one key share their progress, because any of them may be the next to get a permit. A job
+  // also keeps its own, or a recurring job could use up its progress every time.
+  [[nodiscard]] static std::array<std::string, 2> names_of(const Message& job) {
+    return {job.queue + " " + job.receiver, to_string(job.id)};
+  }
 
   std::map<std::string, Millis> limits_;
 };

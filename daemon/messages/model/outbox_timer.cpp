@@ -19,6 +19,10 @@ bool is_same_queue(std::string_view a, std::string_view b) {
   return without_flow(a) == without_flow(b);
 }
 
+bool has_queue(const std::vector<std::string>& queues, std::string_view queue) {
+  return std::ranges::any_of(queues, [queue](const std::string& each) { return is_same_queue(each, queue); });
+}
+
 }  // namespace
 
 // Sets the timer to fire no later than `latest`. If it is already set for another queue, only the row can tell which of
@@ -27,11 +31,6 @@ void OutboxTimer::set_no_later_than(Instant latest, std::string_view queue) {
   if (!backoff_.alarm) latest = std::max(latest, backoff_.until);
   next_queue_ = queued() && !is_same_queue(next_queue_, queue) ? std::string_view() : queue;
   if (!queued() || latest < at()) set(latest);
-}
-
-bool OutboxTimer::waits_in(std::string_view queue) const {
-  return std::ranges::any_of(waits_in_,
-                             [queue](const std::string& each) { return is_same_queue(each, queue); });
 }
 
 void OutboxTimer::stop_waiting_in(std::string_view queue) {
@@ -43,6 +42,7 @@ void OutboxTimer::stop_waiting_in(std::string_view queue) {
 // row with a pending write, which will detect any conflict itself. Sweeps list a failing alarm over and over,
 // and that must not cause a read each time.
 void OutboxTimer::listed(WallTime due, std::string_view queue, Now now) {
+  refused_by_.clear();
   keys::Key& record = key();
   const bool is_repeat = std::exchange(listed_due_, due) == due;
   if (record.known &&
@@ -54,6 +54,7 @@ void OutboxTimer::listed(WallTime due, std::string_view queue, Now now) {
 }
 
 void OutboxTimer::stored(Now now) {
+  refused_by_.clear();
   if (!backoff_.alarm) backoff_ = {};
   set_for_next_message(now);
 }
@@ -62,7 +63,8 @@ void OutboxTimer::stored(Now now) {
 // one group could take all of those places, so there are as many again for other groups.
 bool OutboxTimer::has_capacity_for(std::string_view receiver, std::string_view queue) const {
   const auto group_of = [](std::string_view name) {
-    return name.substr(0, name.find(queue_group_separator));
+    const std::size_t separator = name.find(queue_group_separator);
+    return separator == name.npos ? name : name.substr(0, separator + 1);
   };
   std::size_t to_others = 0, of_queue = 0;
   for (const MessagePtr& each : in_flight_) {
@@ -99,7 +101,7 @@ OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now,
   const OutboxPtr outbox = outbox_of(record.row.parts), stored_outbox = outbox_of(record.stored_parts());
   const PausedPathsPtr paused = context_.paused();
   const auto is_wanted = [&](std::string_view name) {
-    return queue ? is_same_queue(name, *queue) : !waits_in(name);
+    return queue ? is_same_queue(name, *queue) : !has_queue(waits_in_, name) && !has_queue(refused_by_, name);
   };
   const auto time_of = [now](WallTime due) {
     return now.steady + std::clamp<Millis>(due - now.wall, -limits::timeout_max, limits::timeout_max);
@@ -162,7 +164,7 @@ std::optional<keys::FiredTimer> OutboxTimer::fire(Now now) {
     return std::nullopt;
   }
   std::string queue = std::move(next_queue_);
-  const bool is_new = !waits_in(queue);
+  const bool is_new = !has_queue(waits_in_, queue);
   if (is_new) waits_in_.push_back(queue);
   if (std::exchange(has_other_queues_, false) && !queue.empty())
     key().known ? set_for_next_message(now) : set_no_later_than(now.steady, {});
@@ -225,8 +227,12 @@ void OutboxTimer::ended(const Due& due, DueEnd end, Now now) {
     std::erase(claimed, message);
   else
     stop_waiting_in(due.queue);
-  // If fire() went on to the key's other queues, it would come back to this one, and so go round them for ever.
-  if (end == DueEnd::elsewhere) return void(has_other_queues_ = false);
+  if (end == DueEnd::elsewhere) {
+    refused_by_.push_back(due.queue);
+    if (queued() && key().known) set_for_next_message(now);  // it may be set for the same queue
+    return;
+  }
+  refused_by_.clear();
   if (end == DueEnd::failed) {
     const keys::RepeatId alarm = message && message->is_alarm() ? message->id : keys::RepeatId();
     const std::int64_t failures = backoff_.alarm == alarm ? backoff_.failures + 1 : 1;

@@ -110,7 +110,6 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
   [[nodiscard]] NextMessage choose_next_message(Now, std::optional<std::string_view> queue = {}) const;
   [[nodiscard]] bool has_capacity_for(std::string_view receiver, std::string_view queue) const;
   [[nodiscard]] bool is_awaited() const;  // whether a request for the key is waiting for its events
-  [[nodiscard]] bool waits_in(std::string_view queue) const;
   void stop_waiting_in(std::string_view queue);
   void set_for_next_message(Now);  // sets the timer for the next message
   void set_no_later_than(Instant, std::string_view queue);
@@ -121,6 +120,8 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
   bool has_other_queues_ = false;  // NextMessage::has_other_queues when the timer was set
   std::string next_queue_;         // the queue to join when the timer fires; see Due::queue
   std::vector<std::string> waits_in_;
+  // The queues that have ended with DueEnd::elsewhere. Asking them again before something has changed would be a busy loop.
+  std::vector<std::string> refused_by_;
   std::vector<MessagePtr> in_flight_, parked_;
   WallTime listed_due_{};  // the due time that a poll of the store has reported
   Backoff backoff_;

@@ -21,10 +21,10 @@ class Wakeups {
 
   explicit Wakeups(net::WriteBatch& batch) : batch_(batch) {}
 
-  // Thread-safe. The waiter must not have a wakeup pending.
+  // Thread-safe. Does nothing if the waiter already has a wakeup pending.
   void wake(Waiter& waiter) {
     const std::lock_guard lock(mutex_);
-    pending_.push_back(waiter);
+    if (!waiter.is_linked()) pending_.push_back(waiter);
     if (!std::exchange(is_posted_, true)) batch_.post([this] { run(); });
   }
 

@@ -139,7 +139,7 @@ class Backlogs(OwnMembers):
         for _ in range(20):
             self.sent(send(self.a, self.key(handler=self.calling(hold, all_sent.wait))))
         all_sent.set()
-        hold.arrived()
+        self.wait(lambda: hold.requests and metric(self.a, "ringside_app_queue") == 5, "the running jobs have made their calls")
         self.sent(send(self.a, self.key(), path="/code"))
         self.wait_path("/code")
 

@@ -133,17 +133,28 @@ TEST_CASE(
   slots.release(call);
   for (int i = 0; i < 20; ++i) (void)slots.push(job, job, "export");
   // Each job makes its call once every job that can start has done so, and ends together with that call.
-  for (int round = GENERATE(range(0, 8));; --round) {
+  const int rounds = GENERATE(range(0, 8));
+  for (int callers = 0, round = 0; round <= rounds; ++round) {
+    if (round > 0) {
+      slots.release(call, std::to_string(round));
+      slots.release(job, "export");
+    }
     int new_jobs = 0;
     while (const auto next = slots.pop()) new_jobs += *next == job;
-    while (new_jobs-- > 0) (void)slots.push(call, call);
+    while (new_jobs-- > 0) (void)slots.push(call, call, std::to_string(++callers));
     while (slots.pop()) continue;
-    if (round == 0) break;
-    slots.release(call);
-    slots.release(job, "export");
   }
   (void)slots.push(job, job, "code");
   CHECK(slots.pop() == job);
+  CHECK(slots.try_acquire(request));
+}
+
+TEST_CASE("a call from another member takes the spare slot instead of being refused") {
+  Slots slots(8);
+  slots.start(job, 5);
+  for (const char* caller : {"a", "b", "c", "d", "e", "f"}) (void)slots.push(call, call, caller);
+  while (slots.pop()) continue;
+  CHECK_FALSE(slots.may_be_deadlocked());
   CHECK(slots.try_acquire(request));
 }
 

@@ -5,6 +5,7 @@
 #include "daemon/messages/model/backlog.hpp"
 #include "daemon/messages/model/destinations.hpp"
 #include "daemon/messages/model/job_slots.hpp"
+#include "daemon/messages/model/key_waits.hpp"
 
 namespace ringside::fairness_test {
 namespace {
@@ -158,10 +159,32 @@ TEST_CASE("a key gets two slots however many queues have jobs for it, and only t
   for (auto* ended : {&second, &third}) app.slots.leave(*ended, start);
   REQUIRE(app.slots.start_next(start) == &thumb);
   app.slots.leave(first, start);
+  CHECK(app.slots.start_next(start) == &exported);  // so that its sender learns that it waits for the key
   CHECK(app.slots.start_next(start) == nullptr);
   CHECK((exported.waits_for_key() && app.add("mail", start, "k").waits_for_key()));
   app.slots.leave(code, start);
-  CHECK(app.slots.start_next(start) == &exported);
+  CHECK((app.slots.start_next(start) == &exported && exported.state() == State::running));
+}
+
+TEST_CASE("a job that has got a place at its key goes ahead of its queue's backlog") {
+  Receiver app({.slots = 2});
+  auto& first = app.add("a", start, "k");
+  app.add("b", start, "k");
+  auto& third = app.add("c", start, "k");
+  for (int i = 0; i < 9; ++i) app.add("c");
+  app.slots.leave(first, start);
+  CHECK(app.slots.start_next(start) == &third);
+}
+
+TEST_CASE("a job keeps its progress at a busy key when another job of its queue goes first") {
+  const Message waiting{.id = {0, 1}, .receiver = "k"}, recurring{.id = {0, 2}, .receiver = "k"};
+  KeyWaits waits;
+  waits.extend(waiting);
+  REQUIRE(waits.has_waited(recurring));
+  waits.reset(recurring);
+  CHECK((waits.has_waited(waiting) && !waits.has_waited(recurring)));
+  waits.reset(waiting);
+  CHECK_FALSE(waits.has_waited(waiting));
 }
 
 TEST_CASE("the deliveries that wait at a receiver are limited, except for a queue's first") {

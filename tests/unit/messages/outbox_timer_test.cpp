@@ -309,6 +309,21 @@ TEST_CASE("the timer of a key that another member serves stops, however many que
   CHECK(node.size() == 0);
 }
 
+TEST_CASE("a key joins its other queues although one of them has no room") {
+  Timers node;
+  node.send({node.message("a1", {}, "full"), node.message("b1", {}, "slow"), node.message("c1", {}, "code")});
+  node.end_due(node.begin_check(0s).value(), messages::DueEnd::elsewhere, node.now);
+  CHECK(node.begin_check(0s).value().queue == "slow");
+  CHECK(node.fire_all(0s) == "c1");
+}
+
+TEST_CASE("a key doesn't ask a queue again at once if there was no room for its message") {
+  Timers node;
+  node.send({node.message("a1"), node.message("b1")});
+  node.end_due(node.take_due(0s).value(), messages::DueEnd::elsewhere, node.now);
+  CHECK(node.size() == 0);
+}
+
 TEST_CASE("a message is not sent before it is stored, and never if its write is refused") {
   Timers node;
   node.send({node.message("a1")});
@@ -467,7 +482,7 @@ TEST_CASE("the queues of one group leave some of an outbox's deliveries for othe
     many.push_back(node.message(std::to_string(i) + "x", {}, "export:" + std::to_string(i)));
   node.send(many);
   node.fire_all(0s);
-  node.send({node.message("a1", {}, "code")});
+  node.send({node.message("a1", {}, GENERATE("code", "export"))});
   CHECK(node.fire_all(0s) == "a1");
 }
 
