@@ -175,6 +175,11 @@ Context with_configured_store(Context cli) {
   const config::Config settings = load_settings(cli, std::array<std::string, 2>{"-c", *file}).config;
   if (settings.state.store.empty())
     throw Stop(usage, *file + " doesn't set state.store; set it there, or specify the store instead of -c");
+  // `ringside run` and `ringside agent` choose different names for the cluster, and therefore different files.
+  if (settings.state.store == "file" && settings.cluster == config::Config().cluster)
+    throw Stop(usage, *file +
+                          " doesn't set cluster, which decides where `store: file` is; specify the store as "
+                          "file:PATH instead of -c");
   cli.words.push_back(run::store_location(settings, cli.environment));
   if (!cli.has("--password-file") && !settings.state.password_file.empty())
     cli.flags.emplace_back("--password-file", settings.state.password_file);

@@ -8,7 +8,7 @@ namespace ringside::limits {
 inline constexpr std::size_t import_jobs = 250;           // most jobs that one import moves
 inline constexpr std::size_t import_bytes = 1024 * 1024;  // an import ends with the job that exceeds this
 // Most rows of a key that one statement reads without their bodies. Only a key's first this many rows can overtake
-// jobs that have no room in its outbox.
+// jobs that have no room in its outbox, and a cancellation deletes at most this many.
 inline constexpr std::size_t scanned_rows = 10'000;
 inline constexpr std::size_t imports_at_once = 32;  // most keys for which a member imports at a time
 inline constexpr std::size_t enqueued_page = 500;   // most rows per shard that one search for keys reads

@@ -84,19 +84,20 @@ store::Answer<EnqueuedJobs> read_jobs(store::Sql& db, std::string_view key) {
 }
 
 store::Answer<keys::Version> scan_jobs(store::Sql& db, std::string_view key, NumberRange range,
-                                       const std::function<void(EnqueuedJob)>& visit) {
+                                       std::size_t limit, const std::function<void(EnqueuedJob)>& visit) {
   static const std::string sql =
       "SELECT number, sent_at, effect, "
       "coalesce((SELECT last_import FROM ringside_state WHERE key = $1 AND slice = $2), 0) "
       "FROM ringside_enqueued WHERE key = $1 AND slice = $2 AND number BETWEEN $3 AND $4 ORDER BY number "
-      "LIMIT " +
-      std::to_string(limits::scanned_rows);
+      "LIMIT $5";
   keys::Version version;
-  auto done = db.select(sql, {store::key_text(key), ring::slice_of(key), range.first, range.last},
-                        [&](const store::ResultRow& row) {
-                          version = {row.number(3)};
-                          visit({row.number(0), row.time(1), std::string(row.text(2)), {}});
-                        });
+  auto done = db.select(
+      sql,
+      {store::key_text(key), ring::slice_of(key), range.first, range.last, static_cast<std::int64_t>(limit)},
+      [&](const store::ResultRow& row) {
+        version = {row.number(3)};
+        visit({row.number(0), row.time(1), std::string(row.text(2)), {}});
+      });
   if (!done) return std::move(done).error();
   return version;
 }

@@ -30,9 +30,10 @@ struct NumberRange {
   std::int64_t first = std::numeric_limits<std::int64_t>::min(),
                last = std::numeric_limits<std::int64_t>::max();
 };
-// Visits up to limits::scanned_rows of the key's jobs in the order of their calls, without their bodies. If there are
+// Visits up to `limit` of the key's jobs in the order of their calls, without their bodies. If there are
 // any, returns the key's LastImport::version from the same snapshot.
 [[nodiscard]] store::Answer<keys::Version> scan_jobs(store::Sql&, std::string_view key, NumberRange,
+                                                     std::size_t limit,
                                                      const std::function<void(EnqueuedJob)>& visit);
 // Reads the bodies of jobs that scan_jobs() has found. Drops the last jobs if they exceed the limits of read_jobs().
 [[nodiscard]] store::Answer<void> read_bodies(store::Sql&, std::string_view key, std::vector<EnqueuedJob>&);

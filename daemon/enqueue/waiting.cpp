@@ -56,15 +56,18 @@ class Overtaking {
   std::set<std::string> held_names_;  // the names of those jobs
 };
 
-// Returns the operation that deletes the rows in this range that have this name.
-store::Answer<Import> named_rows(store::Sql& db, std::string_view key, std::string_view name,
-                                 NumberRange range) {
+using Depth = messages::StagedSearch::Depth;
+
+// Returns the operation that deletes the rows in this range that have this name, or nullopt if the search gives up.
+store::Answer<std::optional<Import>> named_rows(store::Sql& db, std::string_view key, std::string_view name,
+                                                NumberRange range, Depth depth) {
+  const std::size_t page = depth == Depth::quick ? limits::import_jobs : limits::scanned_rows;
   Import rows{};
-  for (std::size_t count = limits::scanned_rows; count == limits::scanned_rows;) {
+  for (std::size_t count = page; count == page;) {
     count = 0;
-    const bool has_version =
-        !rows.numbers.empty();  // the oldest one counts, so that no import goes unnoticed
-    auto version = scan_jobs(db, key, range, [&](const EnqueuedJob& job) {
+    // The oldest version counts, so that no import goes unnoticed.
+    const bool has_version = !rows.numbers.empty();
+    auto version = scan_jobs(db, key, range, page, [&](const EnqueuedJob& job) {
       ++count;
       range.first = job.number + 1;
       if (job.effect.find(R"("name")") == std::string::npos) return;  // much cheaper than parsing
@@ -73,8 +76,10 @@ store::Answer<Import> named_rows(store::Sql& db, std::string_view key, std::stri
     });
     if (!version) return std::move(version).error();
     if (!has_version) rows.read_at = *version;
+    if ((depth == Depth::quick && count == page) || rows.numbers.size() > limits::scanned_rows)
+      return {boost::system::in_place_value, std::nullopt};
   }
-  return rows;
+  return {boost::system::in_place_value, std::move(rows)};
 }
 
 }  // namespace
@@ -87,19 +92,19 @@ std::optional<api::Effect> effect_of(std::string_view key, const EnqueuedJob& jo
   return std::move(effects.front());
 }
 
-store::Answer<std::optional<messages::StagedJobs>> find_named_jobs(store::Sql& db, std::string_view key,
-                                                                   std::string_view name) {
-  auto rows = named_rows(db, key, name, {});
+store::Answer<messages::StagedSearch> find_named_jobs(store::Sql& db, std::string_view key,
+                                                      std::string_view name, Depth depth) {
+  auto result = named_rows(db, key, name, {}, depth);
   // Searching a long backlog may take longer than the time between two imports, so get a fresh version.
+  if (depth == Depth::full && result && *result && !(*result)->numbers.empty())
+    result = named_rows(db, key, name, {(*result)->numbers.front(), (*result)->numbers.back()}, depth);
+  if (!result) return std::move(result).error();
+  const std::optional<Import>& rows = *result;
+  messages::StagedSearch search{.has_given_up = !rows};
   if (rows && !rows->numbers.empty())
-    rows = named_rows(db, key, name, {rows->numbers.front(), rows->numbers.back()});
-  if (!rows) return std::move(rows).error();
-  std::optional<messages::StagedJobs> found;
-  if (!rows->numbers.empty())
-    found = messages::StagedJobs{rows->read_at, last_import, [removal = *rows](keys::Operations& operations) {
-                                   operations.add(Import(removal));
-                                 }};
-  return {boost::system::in_place_value, std::move(found)};
+    search.found = {rows->read_at, last_import,
+                    [removal = *rows](keys::Operations& operations) { operations.add(Import(removal)); }};
+  return search;
 }
 
 Openings::Openings(std::string_view key, const messages::OutboxPtr& outbox, WallTime now) {
@@ -110,13 +115,16 @@ Openings::Openings(std::string_view key, const messages::OutboxPtr& outbox, Wall
     ++due;
     due_bytes += each->bytes();
   }
-  if (due < limits::import_jobs && due_bytes < limits::import_bytes) due_by = now;
+  // A due job can bring a delayed replacement with it, so even these imports could fill the reserve in the end.
+  const bool is_reserve_low = outbox && (outbox->messages.size() >= limits::outbox_messages * 3 / 2 ||
+                                         outbox->bytes >= limits::outbox_bytes * 3 / 2);
+  if (due < limits::import_jobs && due_bytes < limits::import_bytes && !is_reserve_low) due_by = now;
 }
 
 // One statement scans the rows. With several, it could miss a job that commits in between, yet see a later one.
 store::Answer<EnqueuedJobs> read_overtaking_jobs(store::Sql& db, std::string_view key, Openings openings) {
   Overtaking overtaking(std::move(openings));
-  auto version = scan_jobs(db, key, {}, [&](EnqueuedJob job) {
+  auto version = scan_jobs(db, key, {}, limits::scanned_rows, [&](EnqueuedJob job) {
     const auto effect = effect_of(key, job);
     overtaking.consider(effect ? *effect : api::Effect{&messages::send_syntax()}, std::move(job));
   });

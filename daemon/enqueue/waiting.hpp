@@ -14,9 +14,9 @@ namespace ringside::enqueue {
 [[nodiscard]] std::optional<api::Effect> effect_of(std::string_view key, const EnqueuedJob&);
 
 // Implements messages::FindStagedJobs.
-[[nodiscard]] store::Answer<std::optional<messages::StagedJobs>> find_named_jobs(store::Sql&,
-                                                                                 std::string_view key,
-                                                                                 std::string_view name);
+[[nodiscard]] store::Answer<messages::StagedSearch> find_named_jobs(store::Sql&, std::string_view key,
+                                                                    std::string_view name,
+                                                                    messages::StagedSearch::Depth);
 
 // Which jobs a full outbox still accepts.
 struct Openings {

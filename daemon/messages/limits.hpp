@@ -23,6 +23,10 @@ inline constexpr auto busy_key_wait = 10min;       // how long it then waits wit
 inline constexpr Millis turn_reservation = 200ms;  // how long the key is then kept free for it
 inline constexpr std::size_t remembered_key_waits =
     10'000;  // most jobs for which a member remembers a longer time
+inline constexpr auto staged_jobs_retry =
+    10ms;  // how long a cancellation in a turn waits before it searches again
+// How many of a key's queues may have no room for it before it stops trying its other ones.
+inline constexpr std::size_t queue_refusals = 8;
 inline constexpr auto permit_call_time = 2s;
 inline constexpr auto permit_retry = 200ms;              // the delay after a failed call
 inline constexpr std::size_t permit_batch_lines = 2000;  // most claims, and most grants, in one call

@@ -191,6 +191,7 @@ MessageEdit::MessageEdit(worker::Context& context, std::function<void(const End&
 void MessageEdit::cancel() {
   row_edit_.cancel();
   query_.cancel();
+  restart_timer_.cancel();
   message_.body.reset();
 }
 
@@ -320,23 +321,30 @@ void MessageEdit::inspect_row() {
   };
   const auto then = [this](const worker::RowEdit::End& end) {
     if (!end) return on_end_(end.error());
-    needs_staged_jobs_ ? fetch_staged_jobs() : fetch_dead_letters();
+    needs_staged_jobs_ ? fetch_staged_jobs(StagedSearch::Depth::quick) : fetch_dead_letters();
   };
   row_edit_.start(scope_.key, worker::RowEdit::Kind::read, inspect, then,
                   {.turn = scope_.turn, .call = {.is_repeat = scope_.call.is_repeat}});
 }
 
 // Jobs only move from there to the outbox, so one that this query misses is in the outbox by the time of the edit.
-void MessageEdit::fetch_staged_jobs() {
+// A long search must not run on the thread that loads the rows of all other keys.
+void MessageEdit::fetch_staged_jobs(StagedSearch::Depth depth) {
+  const bool is_quick = depth == StagedSearch::Depth::quick;
   query_.run(
       scope_.key,
-      [find = node_of(context_).find_staged_jobs, key = std::string(scope_.key),
-       name = choice_.name](store::Store& store) { return find(store, key, name); },
-      [this](std::optional<StagedJobs> found) {
-        staged_ = std::move(found);
-        fetch_dead_letters();
+      [find = node_of(context_).find_staged_jobs, key = std::string(scope_.key), name = choice_.name,
+       depth](store::Store& store) { return find(store, key, name, depth); },
+      [this, is_quick](StagedSearch search) {
+        staged_ = std::move(search.found);
+        if (!search.has_given_up) return fetch_dead_letters();
+        if (is_quick) return fetch_staged_jobs(StagedSearch::Depth::full);
+        on_end_(api::Problem{
+            .code = api::Code::conflict,
+            .detail = "too many jobs with this name are waiting for room in the outbox; nothing was changed",
+            .remedy = "Cancel other jobs of the key to make room for them, and then try again."});
       },
-      keys::QueryKind::read);
+      is_quick ? keys::QueryKind::read : keys::QueryKind::background);
 }
 
 void MessageEdit::fetch_dead_letters() {
@@ -363,7 +371,10 @@ void MessageEdit::start_cancel_or_retry(std::optional<DeadMessages> dead) {
       },
       [this](const worker::RowEdit::End& end) {
         const bool starts_over = end && (needs_staged_jobs_ || needs_dead_letters_) && !row_edit_.earlier();
-        starts_over ? inspect_row() : report_result(end);
+        if (!starts_over) return report_result(end);
+        // A turn can't wait for its row to be stored, and until then the query would return the same jobs.
+        needs_staged_jobs_&& scope_.turn != 0 ? restart_timer_.after(limits::staged_jobs_retry)
+                                              : inspect_row();
       },
       {.turn = scope_.turn, .call = scope_.call});
 }

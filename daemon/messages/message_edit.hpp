@@ -63,7 +63,7 @@ class MessageEdit {
                                                             keys::RepeatId repeat);
   void inspect_row();
   [[nodiscard]] bool must_fetch_staged_jobs(const keys::StateSnapshot&) const;
-  void fetch_staged_jobs();
+  void fetch_staged_jobs(StagedSearch::Depth);
   void fetch_dead_letters();
   [[nodiscard]] bool are_staged_jobs_outdated(const keys::StateSnapshot&) const;
   void start_cancel_or_retry(std::optional<DeadMessages>);
@@ -88,6 +88,7 @@ class MessageEdit {
   bool needs_staged_jobs_ = false;       // the last edit needs staged jobs from the store
   bool needs_dead_letters_ = false;      // the last edit needs dead letters from the store
   std::optional<api::Problem> refusal_;  // why the last edit was rejected
+  net::Timer restart_timer_{context_.timers, [this] { inspect_row(); }};
   worker::RowEdit row_edit_;
   worker::StoreQuery query_{context_, [this](api::Problem problem) { on_query_failure(std::move(problem)); }};
 };

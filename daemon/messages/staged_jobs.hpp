@@ -19,8 +19,18 @@ struct StagedJobs {
   std::function<void(keys::Operations&)> add_removal;
 };
 
-// Returns the key's staged jobs with this name, or nullopt if there are none. Called on a store thread.
-using FindStagedJobs = store::Answer<std::optional<StagedJobs>> (*)(store::Sql&, std::string_view key,
-                                                                    std::string_view name);
+struct StagedSearch {
+  enum class Depth : std::uint8_t {
+    quick,  // takes a few milliseconds at most, and gives up if the key has a backlog
+    full,   // only gives up if there are more jobs with the name than one commit can delete
+  };
+
+  bool has_given_up = false;
+  std::optional<StagedJobs> found{};  // nullopt: there are none
+};
+
+// Looks for the key's staged jobs with this name. Called on a store thread.
+using FindStagedJobs = store::Answer<StagedSearch> (*)(store::Sql&, std::string_view key,
+                                                       std::string_view name, StagedSearch::Depth);
 
 }  // namespace ringside::messages

@@ -23,6 +23,8 @@ bool ImportType::apply(keys::Draft& draft) const {
   if (draft.commit == nullptr || (imports.empty() && !draft.commit->change.erases)) return true;
   std::vector<std::int64_t> numbers;
   for (const Import& each : imports) {  // a turn can cancel several times
+    const keys::TurnQueue::Running& turn = draft.commit->request;
+    if (turn.has_erased() && each.read_at == last_import(turn.erased_parts)) continue;  // the rows are gone
     if (each.read_at != last_import(draft.before)) return false;
     numbers.insert(numbers.end(), each.numbers.begin(), each.numbers.end());
   }

@@ -40,11 +40,8 @@ void JobSlots::enter(Entry& entry, std::string_view queue, std::string_view key,
   if (!keys_.try_acquire(entry.queue_and_key_)) {
     entry.state_ = State::behind_key;
     entry.ticket_ = keys_.push(entry.queue_and_key_, &entry);
-  } else if (places_.running(key) == places_per_key) {
-    (void)take_place(entry);
   } else if (slots_.try_acquire(entry.queue_)) {
-    (void)take_place(entry);
-    start(entry, now);
+    use_slot(entry, now);
   } else {
     queue_for_slot(entry);
   }
@@ -72,24 +69,24 @@ void JobSlots::release_key(Entry& entry) {
   if (const auto next = places_.pop()) {
     (*next)->has_place_ = true;
     queue_for_slot(**next);
-    slots_.move_to_front((*next)->ticket_);  // or it would hold its place while a whole backlog runs
+    slots_.move_to_front((*next)->ticket_);  // it has already waited for a slot once
   }
   keys_.release(entry.queue_and_key_);
   entry.queue_and_key_.clear();
   if (const auto next = keys_.pop()) queue_for_slot(**next);
 }
 
-bool JobSlots::take_place(Entry& entry) {
+void JobSlots::use_slot(Entry& entry, Instant now) {
   entry.has_place_ = entry.has_place_ || places_.try_acquire(entry.key());
-  if (entry.has_place_) return true;
+  if (entry.has_place_) return start(entry, now);
+  slots_.release(entry.queue_);
   entry.state_ = State::behind_queues;
   entry.ticket_ = places_.push(entry.key(), &entry);
-  return false;
 }
 
 JobSlots::Entry* JobSlots::start_next(Instant now) {
   Entry* const next = slots_.pop().value_or(nullptr);
-  if (next != nullptr) take_place(*next) ? start(*next, now) : slots_.release(next->queue_);
+  if (next != nullptr) use_slot(*next, now);
   return next;
 }
 

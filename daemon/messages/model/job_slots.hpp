@@ -70,7 +70,8 @@ class JobSlots {
 
  private:
   void start(Entry&, Instant now);
-  [[nodiscard]] bool take_place(Entry&);  // false: it now waits for the other queues of its key
+  // Starts an entry that has got a slot, or returns the slot if the entry has to wait for the other queues of its key.
+  void use_slot(Entry&, Instant now);
   void queue_for_slot(Entry&);
 
   static constexpr std::size_t places_per_key = 2;

@@ -229,7 +229,8 @@ void OutboxTimer::ended(const Due& due, DueEnd end, Now now) {
     stop_waiting_in(due.queue);
   if (end == DueEnd::elsewhere) {
     refused_by_.push_back(due.queue);
-    if (queued() && key().known) set_for_next_message(now);  // it may be set for the same queue
+    if (refused_by_.size() >= limits::queue_refusals) return cancel();  // each try scans the whole outbox
+    if (queued() && key().known) set_for_next_message(now);             // it may be set for the same queue
     return;
   }
   refused_by_.clear();

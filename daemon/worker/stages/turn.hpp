@@ -508,18 +508,20 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
                                    "turn: none do not have one"));
     if (!effects_) effects_ = std::make_unique<TurnEffects>(context_, request_);
     const TurnEffects::Target target{turn_.request().transaction_id, request_.key, request_.is_delivery()};
-    effects_->apply(target, head.fields, trailers,
-                    [this, replayable](const std::optional<api::Problem>& refusal) {
-                      if (!refusal)
-                        commit_response(replayable, false);
-                      else if (refusal->code == api::Code::outbox_full && request_.event &&
-                               !request_.is_delivery() && transaction_.fails_for_lack_of_room(true))
-                        answer(*refusal);  // the member that holds the connection retries the event
-                      else
-                        answer(refuse_effects(exchange_, refusal->detail));
-                      if (exchange_.active() && !pending_)
-                        resume_timer_.after({});  // the app may have been paused meanwhile
-                    });
+    effects_->apply(
+        target, head.fields, trailers, [this, replayable](const std::optional<api::Problem>& refusal) {
+          if (!refusal)
+            commit_response(replayable, false);
+          else if (refusal->code == api::Code::outbox_full && request_.event && !request_.is_delivery() &&
+                   transaction_.fails_for_lack_of_room(true))
+            answer(*refusal);  // the member that holds the connection retries the event
+          else if (refusal->code == api::Code::store_unreachable || refusal->code == api::Code::overloaded)
+            answer({api::Code::state_not_stored, refusal->detail});  // the effect isn't at fault
+          else
+            answer(refuse_effects(exchange_, refusal->detail));
+          if (exchange_.active() && !pending_)
+            resume_timer_.after({});  // the app may have been paused meanwhile
+        });
     return Next::stop;
   }
 

@@ -285,6 +285,23 @@ class Sending(Database, SharedMembersOnServer):
         self.sql(send(key, name="later1", delay="1h"))
         self.assertEqual([cancel(self.a, key, "later1").status for _ in range(2)], [204, 404])
 
+    def test_a_turn_can_cancel_a_waiting_job_and_then_erase_its_key(self):
+        key = self.key(self.a)
+        self.fill_outbox(key, waiting=1)
+
+        def cancel_and_erase(request):
+            cancelled = call(request.host, "DELETE", f"/v1/messages/{key}/later{OUTBOX + 1}", **request.chain)
+            erased = call(request.host, "POST", f"/v1/state/{key}?erase=true", **request.chain)
+            return 200 if cancelled.status < 300 and erased.status < 300 else 500
+        self.assertEqual(self.turn(key, cancel_and_erase).status, 200)
+        self.assertEqual((self.enqueued(key), self.listed(key)), (0, []))
+
+    def test_a_cancellation_that_would_delete_too_many_rows_is_refused(self):
+        key = self.key(self.a)
+        self.fill_outbox(key, waiting=1)
+        self.sql(f"""SELECT count(ringside_send('{key}', '/in', '0', '{{"name": "n", "delay": "1h"}}')) FROM generate_series(1, 10001)""")
+        self.assertEqual((cancel(self.a, key, "n").status, self.enqueued(key)), (409, 10_002))
+
     def test_any_other_invalid_job_is_dead_lettered_and_holds_up_nothing(self):
         key, dead = self.key(handler=lambda _: 200), sum(metric(host, 'ringside_messages_total{result="dead"}') for host in (self.a, self.b))
         self.sql(f"{send(key, 1, name='n', delay='1h')}; {send(key, 2, name='n', cron='0 25 * * *', on_dead='/oops')}; {send(key, 3)}")

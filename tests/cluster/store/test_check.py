@@ -94,6 +94,7 @@ class File(Checks, FileTest):
         for text, words, advice in (("cluster: shop", ["check"], "doesn't set state.store"),
                                     ("state: {stor: file}", ["check"], "stor"),
                                     ("state: {store: file}", ["check", self.store], "not both"),
+                                    ("state: {store: file}", ["check"], "doesn't set cluster"),
                                     ("state: {store: file}", ["ls"], "is for check or renew")):
             file.write_text(text, encoding="utf-8")
             code, _, errors = run("state", *words, "-c", file)

@@ -167,7 +167,7 @@ TEST_CASE("a key gets two slots however many queues have jobs for it, and only t
 }
 
 TEST_CASE("a job that has got a place at its key goes ahead of its queue's backlog") {
-  Receiver app({.slots = 2});
+  Receiver app({.slots = 3});
   auto& first = app.add("a", start, "k");
   app.add("b", start, "k");
   auto& third = app.add("c", start, "k");
