@@ -1,13 +1,16 @@
 // A Rig with a store, as the owner of keys for which another member forwards API calls.
 #pragma once
 
+#include "daemon/messages/worker.hpp"
 #include "tests/unit/stages/rig.hpp"
 
 namespace stages_rig {
 
 struct Owner : Rig {
-  // The rig runs no SQL, so an erasure must not wait for a feature to purge its rows. The simulator covers that.
+  // The rig runs no SQL, so an erasure must not wait for a feature to purge its rows, nor a cancellation for a search of
+  // staged jobs. The simulator covers both.
   Owner() : Rig(with_store) {
+    messages::node_of(context).find_staged_jobs = nullptr;
     static const worker::Declarations without_purges = [all = *context.declarations]() mutable {
       std::erase_if(all.tables, [](const store::PartTables* each) { return each->needs_purge; });
       return all;
