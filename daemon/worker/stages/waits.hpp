@@ -106,13 +106,14 @@ class WaitsStage final : public Stage {
   }
 
   // A call that comes back to the key of one of its callers needs no turn. It may still wait for the key's
-  // row.
+  // row. Nor does a call wait for a turn that another thread has just given it.
   [[nodiscard]] keys::WaitPaths awaited_turns() const {
     auto paths = context_.key_service->waits_for(request_.key);
-    const auto begins_with_caller = [this](const keys::WaitPath& path) {
-      return keys::is_caller(path.front().transaction_id, request_.metadata.callers);
+    const auto begins_in_own_chain = [this](const keys::WaitPath& path) {
+      const std::uint64_t holder = path.front().transaction_id;
+      return holder == deadlock_check_->transaction_id || keys::is_caller(holder, request_.metadata.callers);
     };
-    if (std::ranges::any_of(paths, begins_with_caller)) paths.clear();
+    if (std::ranges::any_of(paths, begins_in_own_chain)) paths.clear();
     return paths;
   }
 

@@ -130,6 +130,34 @@ TEST_CASE("a complete request keeps its slot after its client has left, until th
   CHECK(rig.held() == "");
 }
 
+TEST_CASE("a call that has just been given its turn doesn't cost requests the last slot") {
+  Rig rig([](Config& config) {
+    with_store(config);
+    config.app.max_concurrency = 3;
+  });
+  const std::string id = to_string(keys::delivery_id(rig.service.now().wall, "sender", rig.context.rng));
+  rig.send_own({.key = "sender", .method = "POST", .target = "/job", .delivery = id, .receiver = "job"});
+  const std::string chain = rig.at(0)["Ringside-Call-Chain"];
+  const auto call = [&](const char* key) {
+    rig.send({.key = key, .path = "/call", .fields = {{"Ringside-Call-Chain", chain}}});
+  };
+  call("running");
+  call("queued");
+  rig.answers_reads = false;
+  call("loading");
+
+  // The row arrives, and the call's deadlock check runs before the worker has heard of that.
+  net::Timer store(rig.context.timers, [&] {
+    rig.answers_reads = true;
+    rig.serve_reads();
+  });
+  store.at(Clock::now() - 1s);
+  for (const Instant check = Clock::now() + limits::deadlock_check_usual; Clock::now() <= check;) continue;
+  rig.run_until([&] { return rig.answers_reads; });
+  rig.send({.path = "/request"});
+  CHECK(rig.sent() == "app/job app/call app/request");
+}
+
 TEST_CASE("once a slow page has been asked for an event stream, such requests keep their slots") {
   Rig rig([](Config& config) { config.app.max_concurrency = 2; });
   const Ask events{.method = "GET", .path = "/e", .fields = {{"Accept", "text/event-stream"}}};

@@ -323,6 +323,23 @@ class Rig : worker::Dispatcher, worker::Control {
   std::string value(const std::string& key = "k") {
     return std::string(rows[key].value ? rows[key].value->bytes() : "none");
   }
+  // Answers the reads that wait. The worker only notices once it polls.
+  void serve_reads() {
+    if (!answers_reads) return;
+    in_tables([this](keys::Table& table) {
+      std::vector<keys::WantedRow> reads;
+      std::vector<keys::Loaded> found;
+      table.take_reads(reads, Clock::now());
+      for (const auto& each : reads) found.push_back({rows[std::string(each.key)]});
+      if (!found.empty()) table.read(found, net::now());
+
+      std::vector<keys::WantedResponse> wanted;
+      std::vector<keys::StoredResponsePtr> stored;
+      table.take_lookups(wanted, Clock::now());
+      for (const auto& each : wanted) stored.push_back(responses_[each.id]);
+      if (!stored.empty()) table.looked_up(stored, net::now());
+    });
+  }
   // Answers the writes that wait, and returns their number.
   std::size_t serve_writes() {
     std::size_t count = 0;
@@ -381,22 +398,6 @@ class Rig : worker::Dispatcher, worker::Control {
 
   void in_tables(const std::function<void(keys::Table&)>& use) {
     service.in_shards(keys::all_shards, [&](keys::Table& table, std::size_t) { use(table); });
-  }
-  void serve_reads() {
-    if (!answers_reads) return;
-    in_tables([this](keys::Table& table) {
-      std::vector<keys::WantedRow> reads;
-      std::vector<keys::Loaded> found;
-      table.take_reads(reads, Clock::now());
-      for (const auto& each : reads) found.push_back({rows[std::string(each.key)]});
-      if (!found.empty()) table.read(found, net::now());
-
-      std::vector<keys::WantedResponse> wanted;
-      std::vector<keys::StoredResponsePtr> stored;
-      table.take_lookups(wanted, Clock::now());
-      for (const auto& each : wanted) stored.push_back(responses_[each.id]);
-      if (!stored.empty()) table.looked_up(stored, net::now());
-    });
   }
 
   void start(worker::HttpExchange& exchange, worker::UpstreamHead::Towards towards, std::string to) {
