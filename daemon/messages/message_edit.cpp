@@ -327,7 +327,7 @@ void MessageEdit::inspect_row() {
                   {.turn = scope_.turn, .call = {.is_repeat = scope_.call.is_repeat}});
 }
 
-// Jobs only move from there to the outbox, so one that this query misses is in the outbox by the time of the edit.
+// A staged job can only move into the outbox, so one that this query misses is in the outbox by the time of the edit.
 // A long search must not run on the thread that loads the rows of all other keys.
 void MessageEdit::fetch_staged_jobs(StagedSearch::Depth depth) {
   const bool is_quick = depth == StagedSearch::Depth::quick;
