@@ -115,6 +115,8 @@ class App:
             script = plain_script(self.alarm_rng, key, **fixed)
         # The alarm may have waited for its turn. Only its deadline tells since when.
         script.sent_at = time.monotonic() + min(0, seconds_left(asked) - FORWARD_TIMEOUT)
+        script.outboxes = tuple(letter.outboxes) if letter else (key,)
+        script.stored_at = time.monotonic() - (time.time() - letter.made_at) if letter else script.sent_at
         return script
 
     async def follow(self, script, channel, method, asked):

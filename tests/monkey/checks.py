@@ -190,7 +190,8 @@ class Turns:
     """Finds two requests of one key that are inside the apps at the same time, unless both are reads that may share a turn.
 
     A turn lasts until the app begins its response or ends its connection, or until forward.timeout. It goes on when ringside
-    closes the connection, because the handler of a real app does not notice that.
+    closes the connection, because the handler of a real app does not notice that. But erasing a key aborts the deliveries from
+    its outbox, and the next turn doesn't wait for an aborted one (config/guide/reference/jobs.md).
 
     With `turn: body` it lasts until the last piece of the response, unless ringside gives the response up. The app cannot know that
     in time. So an intruder is only noted here, and is a violation if the client gets the whole response.
@@ -219,6 +220,8 @@ class Turns:
             earlier.intruder = script
         elif other.may_share_turn and script.may_share_turn and other is not script:
             self.context.counts["shared turns"] += 1
+        elif other.outboxes and self.context.may_have_erased(other.outboxes, other.stored_at):
+            self.context.counts["turns beside an aborted one"] += 1
         else:
             what = f"two requests of {turn.key} are inside the apps, at {earlier.member.name} and {turn.member.name}"
             self.context.fail_if_calm(min(other.sent_at, script.sent_at), what, other, script)

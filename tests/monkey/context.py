@@ -3,6 +3,7 @@ import asyncio
 import collections
 import contextlib
 import dataclasses
+import math
 import time
 import traceback
 
@@ -61,6 +62,10 @@ class Context:
                               confirmed_at=None)
         self.scripts[sent.id] = sent
         return sent
+
+    def may_have_erased(self, keys, since):
+        """Whether a client may have erased one of these keys between `since` and now."""
+        return any(script.erases and script.key in keys and (script.confirmed_at or math.inf) > since for script in self.scripts.values())
 
     def spawn(self, work):
         task = asyncio.create_task(work)

@@ -114,6 +114,8 @@ class Mail:
             elif answer.error == "turn_aborted" and run:
                 if run.request and run.request.confirmed_at and run.request.confirmed_at < script.sent_at and run.request.arrivals == 1:
                     self.context.fail_if_calm(run.request.sent_at, "a call after a committed turn got turn_aborted", run.request, script)
+            elif answer.error == "response_not_stored" and self.context.may_have_erased(letter.outboxes, letter.scripts[0].sent_at):
+                self.context.counts["repeats of an erased send"] += 1
             elif not deserved or (answer.error and answer.error != deserved):  # a reset can overtake an early refusal
                 unexpected(self.context, script.sent_at, script, answer, f"a send did not get {deserved or 202}")
         return bool(deserved) or answer.status == 202 and answer.whole

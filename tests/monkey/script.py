@@ -34,6 +34,8 @@ DEFAULTS = {
     "content": None,  # replaces the body of the request
     "actor_data": None,  # what the actor gets, if that is not the body of the request
     "stream": None,  # the value of Ringside-Stream in the app's response
+    "outboxes": (),  # of an alarm or a message: the keys that may be storing it
+    "stored_at": None,  # the earliest time at which they may have stored it
     "follows": False,  # the request waits for a stream's appends, until its client leaves
     "on_answer": None,  # gets the script and the answer, and replaces the checks of a successful answer
     "id": None,  # this and the following belong to one sending of the script
@@ -68,6 +70,10 @@ class Script(types.SimpleNamespace):
     @property
     def is_grpc(self):
         return self.rpc != PLAIN
+
+    @property
+    def erases(self):
+        return self.route == "state-api" and self.verb == "POST" and self.erase != PLAIN
 
     @property
     def is_held(self):

@@ -24,6 +24,6 @@ class Monkey(unittest.TestCase):
             arguments += ["--without", "dapr"]
         done = subprocess.run([sys.executable, MONKEY, *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                               preexec_fn=die_with_parent, check=False)
-        # The violation is named first and last too, because a long report may be cut.
-        violation = [line[:300] for line in done.stdout.splitlines() if line.startswith("VIOLATION")]
+        # The violation, its scripts and its round are named first and last too, because a long report may be cut.
+        violation = [line[:600] for line in done.stdout.splitlines() if line.startswith(("VIOLATION", "script:")) or "FAILED" in line]
         self.assertEqual(done.returncode, 0, "\n".join([*violation, done.stdout, *violation]))
