@@ -8,6 +8,7 @@
 #pragma once
 
 #include "daemon/base/utf8.hpp"
+#include "daemon/messages/delivery_call.hpp"
 #include "daemon/sockets/call.hpp"
 #include "daemon/sockets/worker.hpp"
 #include "daemon/streams/reads.hpp"
@@ -58,12 +59,16 @@ class SocketStage final : public worker::Stage {
       : worker::Stage(exchange), turn_(turn), sockets_worker_(feature) {}
 
   // Call for each request, before on_source(). At the app, the kinds of event take turns, and so do the clients within each
-  // kind. Rooms don't, because a client can open sockets in as many as it likes.
+  // kind. Rooms don't, because a client can open sockets in as many as it likes. An event that an open is waiting for is a
+  // kind of its own, or it would wait for the same client's closes in other rooms.
   void begin(const SocketEvent& event, std::string_view flow) {
     event_ = event;
     client_flow_ = flow;
     if (context_.config.app.max_concurrency == 0) return;
-    flow_.assign(event.has_backlog ? "backlog" : event.word()).append(1, queue_group_separator).append(flow);
+    const bool is_awaited =
+        request_.feature_field(messages::queue_field).starts_with(messages::awaited_queue);
+    flow_ = is_awaited ? "awaited" : event.has_backlog ? "backlog" : event.word();
+    flow_.append(1, queue_group_separator).append(flow);
     request_.flow = flow_;
   }
 

@@ -305,9 +305,11 @@ class Strangers(Fairness):
 
     def test_a_client_does_not_wait_for_the_closes_of_other_rooms(self):
         self.start("a", "--ingress-trusted", "127.0.0.1", "--app-max-concurrency", "8", *PATIENT)
-        crowd = self.connect_stranger(20, close=self.blocked()) + [self.connect(self.room(close=self.blocked()))]
+        own, *strangers = crowd = [self.connect(self.room(close=self.blocked())), *self.connect_stranger(20, close=self.blocked())]
         first = self.connect(key := self.room())
-        for client in crowd:
+        own.vanish()
+        self.wait(lambda: self.events(own.key, "close"), "a close from the client's own address holds a slot")
+        for client in strangers:
             client.vanish()
         self.wait(lambda: sum(len(self.events(each.key, "close")) for each in crowd) >= 5, "the closes have all slots that they may")
         first.vanish()
