@@ -305,15 +305,17 @@ class Strangers(Fairness):
 
     def test_a_client_does_not_wait_for_the_closes_of_other_rooms(self):
         self.start("a", "--ingress-trusted", "127.0.0.1", "--app-max-concurrency", "8", *PATIENT)
-        own, *strangers = crowd = [self.connect(self.room(close=self.blocked())), *self.connect_stranger(20, close=self.blocked())]
+        running, next_in_line = (self.connect(self.room(close=self.blocked())) for _ in range(2))
+        strangers = self.connect_stranger(20, close=self.blocked())
         first = self.connect(key := self.room())
-        own.vanish()
-        self.wait(lambda: self.events(own.key, "close"), "a close from the client's own address holds a slot")
+        running.vanish()
+        self.wait(lambda: self.events(running.key, "close"), "a close from the client's own address holds a slot")
         for client in strangers:
             client.vanish()
-        self.wait(lambda: sum(len(self.events(each.key, "close")) for each in crowd) >= 5, "the closes have all slots that they may")
-        first.vanish()
-        self.wait(lambda: self.listed(key), "the close is stored")
+        self.wait(lambda: sum(len(self.events(each.key, "close")) for each in strangers) >= 4, "the closes have all slots that they may")
+        for client in (next_in_line, first):
+            client.vanish()
+            self.wait(lambda client=client: self.listed(client.key), "the close is stored")
         self.connect(key).echo()
         self.close_of(first)
 
