@@ -93,6 +93,7 @@ class Distribution(OnCitus):
             self.fill()
             self.stop()
             dump = subprocess.check_output([plain.programs / "pg_dump", plain.url])
+        self.database.sql("DROP FUNCTION IF EXISTS ringside_send; DROP SEQUENCE IF EXISTS ringside_enqueued_numbers")  # left by earlier tests
         subprocess.run([installation() / "psql", "-Xq", "-v", "ON_ERROR_STOP=1", self.database.url], input=dump, check=True,
                        stdout=subprocess.DEVNULL)
         self.start(self.database.store(), "abc")
