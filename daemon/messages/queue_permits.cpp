@@ -122,7 +122,8 @@ void QueuePermits::send(const std::string& to, const PermitBatch& batch) {
                      .timeout = limits::permit_call_time,
                      .node = to},
                     [this, to](const worker::OwnCall::Answer& answer) {
-                      if (answer.status == api::row(worker::no_store().code).status)
+                      // The status isn't enough, because a call to a member that seems to be down gets a 404 too.
+                      if (answer.error == api::row(worker::no_store().code).name)
                         broker_->has_no_store(to);
                       else
                         broker_->sent(to, answer.status == 204, Clock::now());

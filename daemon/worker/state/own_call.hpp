@@ -12,6 +12,7 @@ class OwnCall final : Downstream {
   struct Answer {
     int status = 0;  // 0: the response was cut off
     std::string body{};
+    std::string error{};  // the code in Ringside-Error; empty: none
   };
   using Callback = std::function<void(const Answer&)>;
 
@@ -38,6 +39,7 @@ class OwnCall final : Downstream {
   void more_body() override { exchange_.send_body(unsent_body_); }
   void send_reply(const http::ResponseHead& head, bool end) override {
     answer_.status = head.status;
+    answer_.error = http::find(head.fields, http::Name::ringside_error).value_or("");
     if (end) post_answer();
   }
   void send_reply_body(std::string_view data) override { answer_.body += data; }
