@@ -172,6 +172,7 @@ struct Config {
     std::int64_t idempotency_max_response = 64 << 10;  // maximum size of one stored response, in bytes
     std::int64_t idempotency_max_per_key = 64 << 20;   // bytes of one key's stored responses; 0: no limit
     std::int64_t stream_max = 1 << 30;                 // maximum length of one stream, in bytes
+    std::int64_t outbox_max = std::int64_t{4} << 30;   // maximum size of one key's waiting messages, in bytes
   } state;
   QueueLimits queues;
   struct {

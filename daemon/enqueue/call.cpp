@@ -3,6 +3,7 @@
 #include "daemon/enqueue/worker.hpp"
 #include "daemon/messages/effects.hpp"
 #include "daemon/messages/scheduler.hpp"
+#include "daemon/messages/worker.hpp"
 #include "daemon/worker/state/adapter.hpp"
 
 namespace ringside::enqueue {
@@ -113,6 +114,7 @@ void ImportCall::refuse_full_outbox() {
 
 // Takes fewer jobs if they don't all fit. The rest stay in their table, and so keep their order.
 std::optional<keys::Change> ImportCall::take_first_jobs(const messages::OutboxPtr& outbox) {
+  const messages::Outboxes& outboxes = messages::node_of(context_).outboxes;
   const std::size_t factor = pass_ == Pass::using_reserve ? limits::outbox_reserve_factor : 1;
   for (batch_.taken = batch_.messages.size(); batch_.taken > 0; batch_.taken /= 2) {
     keys::Change change;
@@ -120,10 +122,11 @@ std::optional<keys::Change> ImportCall::take_first_jobs(const messages::OutboxPt
       message.is_dead() ? add_dead_letter(change.operations, message)
                         : change.operations.add(MessageChange{.message = message});
       if (message.is_dead() && !message.options().on_dead.empty())
-        messages::add_on_dead_notice(change.operations, outbox,
+        messages::add_on_dead_notice(change.operations, outboxes, outbox,
                                      messages::on_dead_message(request().key, message, context_.rng));
     }
-    if (!messages::has_room(outbox, change.operations.of<MessageChange>(), factor)) continue;
+    if (outboxes.room_for(outbox, change.operations.of<MessageChange>(), factor) != messages::Room::enough)
+      continue;
     Import rows = batch_.rows;
     rows.numbers.resize(batch_.taken);
     change.operations.add(std::move(rows));

@@ -115,6 +115,11 @@ Openings::Openings(std::string_view key, const messages::OutboxPtr& outbox, Wall
     ++due;
     due_bytes += each->bytes();
   }
+  for (const messages::SpillList& list : outbox ? outbox->lists : std::span<const messages::SpillList>()) {
+    if (list.kind == messages::SpillList::Kind::delayed && list.totals.due > now) continue;
+    due += static_cast<std::size_t>(list.totals.messages);
+    due_bytes += static_cast<std::size_t>(list.totals.bytes);
+  }
   // A due job can bring a delayed replacement with it, so even these imports could fill the reserve in the end.
   const bool is_reserve_low = outbox && (outbox->messages.size() >= limits::outbox_messages * 3 / 2 ||
                                          outbox->bytes >= limits::outbox_bytes * 3 / 2);

@@ -14,6 +14,25 @@
 #include "daemon/obs/log.hpp"
 
 namespace ringside::keys {
+namespace {
+
+// A key may ask for a longer interval if that delays no client of another key. Nobody is waiting for a write that
+// stores receipts, which record the deliveries that a key has handled.
+Duration commit_interval_after(const Batch& batch) {
+  const auto is_receipt = [](const StoredResponsePtr& each) { return each->response == erased_response; };
+  Duration interval = limits::commit_period;
+  std::size_t others = 0;
+  for (const Write& write : batch.writes) {
+    if (!write.answers.empty() && std::ranges::all_of(write.answers, is_receipt) && batch.writes.size() > 1)
+      continue;
+    if (++others > 1) return limits::commit_period;
+    for (const Parts::Entry& each : write.row.parts.entries())
+      interval = std::max(interval, each.part->commit_interval(batch.queued));
+  }
+  return interval;
+}
+
+}  // namespace
 
 // --- connections
 
@@ -281,11 +300,7 @@ store::Answer<void> ServerThreads::write_batch(store::Store& store, Batch& batch
   if (needs_extra_writers() && service_.store.servers[id_].retry_at.load() != never)
     service_.to_write[id_].add(1);
   if (had_more) note_write_backlog(duration);
-  Duration interval = limits::commit_period;
-  if (batch.writes.size() == 1)
-    for (const Parts::Entry& each : batch.writes.front().row.parts.entries())
-      interval = std::max(interval, each.part->commit_interval(batch.queued));
-  const Instant next = begun + interval;
+  const Instant next = begun + commit_interval_after(batch);
   if (Clock::now() < next && expects_changes(batch, had_more)) std::this_thread::sleep_until(next);
   return {};
 }

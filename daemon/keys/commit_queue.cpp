@@ -49,7 +49,7 @@ std::size_t CommitQueue::take(Batch& batch, Instant now) {
     const std::size_t bytes = batch.bytes + key->write_bytes();
     if (bytes > store_.batch_bytes && !batch.writes.empty()) break;
     batch.bytes = bytes;
-    batch.queued += key->activity->queue.waiting.size();
+    batch.queued += key->expected_changes();
     batch.writes.push_back(key->start_write());
     writing.push_back(key);
   }

@@ -278,6 +278,7 @@ void Key::change_row(Draft&& draft, Now now, KeyContext& context) {
         activity->repeats.record(run.is_erased ? erased(*change.response) : change.response, row.version);
     if (!responses) responses = complete_response_ids({}, now.wall);
     responses->add({kept.id, kept.expires, kept.response.size()}, now.wall);
+    if (run.is_delivery) responses->add_receipt(kept.id);
   }
   want_write(context);
 }
@@ -502,6 +503,13 @@ std::size_t Key::write_bytes() const {
   for (const Parts::Entry& each : row.parts.entries()) overhead += each.part->write_overhead();
   return bytes + overhead - (kept > limits::large_value_bytes ? kept - kept / 16 : 0) +
          activity->repeats.unstored_bytes(name.size());
+}
+
+std::size_t Key::expected_changes() const {
+  std::size_t count = activity->queue.waiting.size();
+  for (const Attachment* each = attachments.get(); each != nullptr; each = each->next_.get())
+    count += each->expected_changes();
+  return count;
 }
 
 Write Key::start_write() {

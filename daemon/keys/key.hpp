@@ -69,6 +69,8 @@ class Attachment {
   // Called when the key has moved to another member. If uses_key(), the attachment must stop using the key, by
   // setting a timer in the given lane (class of timers) for the time `at`.
   virtual void hand_over(Instant /*at*/, Lane) {}
+  // How many changes the attachment will make to the key soon, without waiting for the store.
+  [[nodiscard]] virtual std::size_t expected_changes() const { return 0; }
 
  private:
   friend struct Key;
@@ -164,6 +166,8 @@ struct Key {
 
   // --- writes
   [[nodiscard]] std::size_t write_bytes() const;  // the approximate size of the next write
+  // How many changes are likely to follow while a write is in flight, and could share the one after it.
+  [[nodiscard]] std::size_t expected_changes() const;
   [[nodiscard]] Write start_write();
   void written(const Written&, Now, KeyContext&);  // reports the result of start_write()
   void write_failed(KeyContext&);

@@ -73,6 +73,16 @@ void ResponseIds::add(const ResponseId& response, WallTime now) {
   sizes_.add(response, now);
 }
 
+bool ResponseIds::has_recent_receipt(RepeatId id) const {
+  return std::ranges::find(recent_receipts_, id) != recent_receipts_.end();
+}
+
+void ResponseIds::add_receipt(RepeatId id) {
+  constexpr std::size_t most = 64;
+  if (recent_receipts_.size() == most) recent_receipts_.erase(recent_receipts_.begin());
+  recent_receipts_.push_back(id);
+}
+
 void ResponseIds::add_stored(Version since, const Stored& stored) {
   if (since != since_ || std::exchange(listing_state_, ListingState::known) == ListingState::known) return;
   std::vector<std::uint32_t> ids(older_.ids.size() + stored.ids.size());

@@ -61,6 +61,10 @@ class ResponseIds {
   // False: the key certainly has no unexpired response with this id.
   [[nodiscard]] bool may_have(RepeatId, WallTime now) const;
   void add(const ResponseId&, WallTime now);  // call for each response that this node stores
+  // True only if the key's row, including its unstored changes, has this receipt. It is certain to be true for the
+  // last few receipts that were given to add_receipt().
+  [[nodiscard]] bool has_recent_receipt(RepeatId) const;
+  void add_receipt(RepeatId);
   // Adds the ids from a listing that was made after the row reached version `since`. Does nothing if this
   // object was created with a different version.
   void add_stored(Version since, const Stored&);
@@ -77,7 +81,7 @@ class ResponseIds {
   void erase() { sizes_ = {}; }  // the responses were erased; their ids remain
 
   [[nodiscard]] std::size_t bytes() const {
-    return sizeof *this + sizes_.bytes() +
+    return sizeof *this + sizes_.bytes() + sizeof(RepeatId) * recent_receipts_.capacity() +
            sizeof(std::uint32_t) * (older_.ids.capacity() + newer_.ids.capacity());
   }
 
@@ -89,6 +93,7 @@ class ResponseIds {
   ListingState listing_state_ = ListingState::unknown;
   Generation older_, newer_;
   ResponseSizes sizes_;
+  std::vector<RepeatId> recent_receipts_;  // oldest first
   // The ids that were dropped on reaching limits::response_ids have expired by then.
   WallTime incomplete_until_{};
 };

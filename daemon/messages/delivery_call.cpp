@@ -29,6 +29,10 @@ void DeliveryCall::start(const worker::IncomingRequest& call, bool) {
     return reply_text(200, std::move(lines), "text/plain");
   }
   if (target == activity_path) return reply_text(200, to_string(node.read_meter()), "text/plain");
+  if (target == counts_path) {
+    const auto counts = node.own_counts();
+    return counts ? reply_text(200, to_string(*counts), "text/plain") : reply_text(204);
+  }
   if (target == paused_path)
     return query_.run(
         {},

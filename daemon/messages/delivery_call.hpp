@@ -24,6 +24,8 @@ inline constexpr std::string_view turn_path = "/v1/deliveries/turn";
 inline constexpr std::string_view running_path = "/v1/deliveries/running";
 // GET from a member. Returns its QueueActivities.
 inline constexpr std::string_view activity_path = "/v1/deliveries/queues";
+// GET from a member. Returns the MessageCounts that it has read from the store itself, or else 204.
+inline constexpr std::string_view counts_path = "/v1/deliveries/counts";
 // GET that makes a member reread the paused paths from the store.
 inline constexpr std::string_view paused_path = "/v1/deliveries/paused";
 // POST, routed by the outbox's key. Corrects the times of its messages that a wrong clock has planned.
@@ -38,6 +40,10 @@ inline constexpr std::string_view start_by_field = "Ringside-Start-By";
 // How many milliseconds a delivery may wait for its key before it is refused with key_queue_full. Absent: no limit.
 // The suffix lets a delivery that has already waited its turn go to the front of the key's queue.
 inline constexpr std::string_view key_wait_field = "Ringside-Key-Wait", goes_first_suffix = " first";
+// The id of a message that the receiver must have handled before this one, or no_predecessor. Either way, the header
+// asks for an interim response with handled_field if the turn succeeds and its commit is still to come.
+inline constexpr std::string_view after_field = "Ringside-After", no_predecessor = "-";
+inline constexpr std::string_view handled_field = "Ringside-Handled";
 
 // The header Ringside-Trial marks a delivery as an isolated retry. Its value is one of these words, which
 // says which of the message's isolated retries this is, followed by the encoded key of the outbox. "lost"

@@ -69,7 +69,7 @@ GET  /v1/pauses               list paused paths and queues (PUT and DELETE /v1/p
 )";
 
 std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup& setup) {
-  return std::make_unique<Node>(setup.key_service, setup.metrics.state, setup.config.app.max_concurrency);
+  return std::make_unique<Node>(setup.key_service, setup.metrics.state, setup.config);
 }
 
 }  // namespace

@@ -39,16 +39,29 @@ inline constexpr std::size_t message_bytes = 256 * 1024;  // largest message bod
 inline constexpr std::size_t message_target_bytes = 2048;
 inline constexpr std::size_t message_field_bytes = 256;     // longest name, Content-Type or failure cause
 inline constexpr std::size_t message_context_bytes = 1024;  // longest tracestate, and longest baggage
-inline constexpr std::size_t turn_messages = 1000;  // most messages that one turn sends, cancels or retries
-// Most messages in one key's outbox, not counting dead letters, and their total memory. Every change to an
-// outbox copies its list.
+// Most messages that one turn sends, cancels or retries, and the total memory of those that it sends.
+inline constexpr std::size_t turn_messages = 10'000;
+inline constexpr std::size_t turn_message_bytes = 32 * 1024 * 1024;
+// Most messages of one key that can't be spilled to the store (model/spill.hpp), and their total memory. Among the
+// others, this many can be failing or paused before the rest of their queue waits for them.
 inline constexpr std::size_t outbox_messages = 2000;
 inline constexpr std::size_t outbox_bytes = 8 * 1024 * 1024;
-// A turn that handles a message may exceed both limits by this factor. Otherwise, handlers that send messages
+// An outbox spills a message if this many ordered ones to its receiver are resident, or ordered ones of its queue to
+// this many receivers. A delayed message spills if this many of any kind are resident.
+inline constexpr std::size_t resident_per_receiver = 128, resident_per_queue = 256, resident_delayed = 32;
+// Once the spillable messages in memory reach either of these, each receiver or queue only gets refill_min at a time.
+inline constexpr std::size_t resident_messages = 1024, resident_bytes = 1024 * 1024, refill_min = 16;
+inline constexpr std::size_t spilled_queues = 256;  // any further queues of an outbox share one spill list
+// A turn that handles a message may exceed the limits of its outbox by this factor. Otherwise, handlers that send messages
 // would deadlock once the outboxes are full.
 inline constexpr std::size_t outbox_reserve_factor = 2;
 // Most concurrent deliveries of one queue from one key to other keys, with at most one per receiver.
 inline constexpr std::size_t outbox_in_flight = 16;
+// A delivery is *unconfirmed* from the end of its turn until its receiver's change is stored, and the next one starts
+// meanwhile. These are the most such deliveries from one key to one receiver, and from one member.
+inline constexpr std::size_t receiver_unconfirmed = 32, member_unconfirmed = 256;
+inline constexpr auto backlog_commit_period =
+    4ms;  // replaces commit_period while only one backlog is being written
 inline constexpr std::size_t receiver_in_flight = 8;  // most deliveries from one member to one key
 // Most concurrent deliveries to any one other member, and to all other members together.
 inline constexpr std::size_t member_in_flight = 128, members_in_flight = 256;
@@ -74,9 +87,12 @@ inline constexpr auto isolated_retry_pause = 500ms;  // delay after an app crash
 inline constexpr std::size_t chosen_messages = 100;
 inline constexpr std::size_t paused_paths = 100;  // most paused paths and queues together
 inline constexpr int counted_outboxes = 200'000;  // most keys per shard whose due messages are counted
-inline constexpr auto message_late = 5min;        // a message that is overdue this long causes a warning
-inline constexpr auto members_ask_time = 1s;      // time for members to list their deliveries or pause a path
-inline constexpr std::size_t jobs_at_once = 64;   // most deliveries that a member lets its app handle at once
+// With this many due, failing and dead messages, one member counts them for all. The others use its counts this long.
+inline constexpr std::int64_t shared_counts_from = 1000;
+inline constexpr auto shared_counts_time = 1min;
+inline constexpr auto message_late = 5min;       // a message that is overdue this long causes a warning
+inline constexpr auto members_ask_time = 1s;     // time for members to list their deliveries or pause a path
+inline constexpr std::size_t jobs_at_once = 64;  // most deliveries that a member lets its app handle at once
 // Further slots of each limit on deliveries, which only go to queues that have no slot.
 inline constexpr std::size_t queue_reserve = 8;
 inline constexpr std::size_t jobs_waiting = 2048;  // most deliveries that wait at their receiver for a slot

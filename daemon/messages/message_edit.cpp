@@ -118,11 +118,27 @@ std::optional<api::Problem> read_deadline(const Send& send, Message& message) {
   return std::nullopt;
 }
 
-api::Problem no_room_error(std::size_t factor) {
-  return {api::Code::outbox_full, "an outbox can hold at most " +
-                                      std::to_string(factor * limits::outbox_messages) + " messages with " +
-                                      print_size(static_cast<std::int64_t>(factor * limits::outbox_bytes)) +
-                                      " in total"};
+// Returns an error if the changes would grow the outbox beyond `factor` times one of its limits.
+std::optional<api::Problem> refuse_growth(worker::Context& context, const OutboxPtr& outbox,
+                                          std::span<const MessageChange> changes, std::size_t factor = 1) {
+  const auto size = [factor](auto bytes) {
+    return print_size(static_cast<std::int64_t>(factor) * static_cast<std::int64_t>(bytes));
+  };
+  switch (node_of(context).outboxes.room_for(outbox, changes, factor)) {
+    case Room::enough: break;
+    case Room::lacks_memory:
+      return api::Problem{
+          .code = api::Code::outbox_full,
+          .detail = "an outbox can hold at most " + std::to_string(factor * limits::outbox_messages) +
+                    " named or recurring messages with " + size(limits::outbox_bytes) + " in total",
+          .remedy = "Leave out the names and cancel by id, or spread the messages over several keys."};
+    case Room::lacks_store:
+      return api::Problem{
+          .code = api::Code::outbox_full,
+          .detail = "an outbox can hold at most " + size(context.config.state.outbox_max) + " of messages",
+          .remedy = "Try again once some have been delivered, cancel some, or raise state.outbox_max."};
+  }
+  return std::nullopt;
 }
 
 // Cancels the pending on_dead notices of dead letters that are being retried, so that the app does not
@@ -262,10 +278,8 @@ std::optional<keys::Change> MessageEdit::change_for_send(const keys::StateSnapsh
   message_.id.low = sent_id_.low;
   keys::Change change{.operations = keys::just(MessageChange{.message = message_})};
   const std::size_t factor = scope_.has_reserve ? limits::outbox_reserve_factor : 1;
-  if (!has_room(outbox, change.operations.of<MessageChange>(), factor)) {
-    refusal_ = no_room_error(factor);
-    return std::nullopt;
-  }
+  refusal_ = refuse_growth(context_, outbox, change.operations.of<MessageChange>(), factor);
+  if (refusal_) return std::nullopt;
   if (repeat)
     change.response = std::make_shared<const keys::StoredResponse>(
         keys::StoredResponse{repeat, digest + to_string(sent_id_),
@@ -279,6 +293,7 @@ void MessageEdit::change(const Scope& scope, Verb verb, MessageChoice choice) {
   scope_ = scope;
   verb_ = verb;
   choice_ = std::move(choice);
+  has_unspilled_ = false;
   inspect_row();
 }
 
@@ -288,8 +303,8 @@ bool MessageEdit::must_fetch_staged_jobs(const keys::StateSnapshot& snapshot) co
   if (is_retry() || node_of(context_).find_staged_jobs == nullptr || choice_.name == alarm_name) return false;
   if (!choice_.receiver.empty() && choice_.receiver != scope_.key) return false;
   const OutboxPtr outbox = outbox_of(snapshot.parts);
-  return choice_.handles.empty() || std::ranges::none_of(messages_of(outbox), [this](const auto& each) {
-           return each->name != choice_.name && choice_.has(*each);
+  return choice_.handles.empty() || std::ranges::all_of(chosen_in_memory(outbox), [this](const auto& each) {
+           return each->name == choice_.name;
          });
 }
 
@@ -300,13 +315,57 @@ bool MessageEdit::are_staged_jobs_outdated(const keys::StateSnapshot& snapshot) 
   return scope_.turn != 0 ? staged_->version < current : staged_->version != current;
 }
 
+std::vector<MessagePtr> MessageEdit::chosen_in_memory(const OutboxPtr& outbox) const {
+  std::vector<MessagePtr> chosen =
+      choice_.handles.empty() ? std::vector<MessagePtr>() : spilled_in_turn(outbox);
+  const auto is_chosen = [this](const MessagePtr& each) { return choice_.has(*each); };
+  std::erase_if(chosen, std::not_fn(is_chosen));
+  std::ranges::copy_if(messages_of(outbox), std::back_inserter(chosen), is_chosen);
+  return chosen;
+}
+
+// Makes the chosen messages resident if they are spilled. That happens outside of any turn, because it changes nothing
+// that the app can see. A turn that removed them from their lists would conflict with every refill. The first read
+// waits until everything that the key has spilled is in the store.
+void MessageEdit::unspill_chosen() {
+  const auto unspill = [this](Refill found) {
+    const auto edit = [this, found = std::move(found)](const keys::StateSnapshot& snapshot) {
+      has_unspilled_ = found.messages.empty() || is_current(outbox_of(snapshot.parts), found);
+      return has_unspilled_ && !found.messages.empty()
+                 ? std::optional(keys::Change{.operations = keys::just(found)})
+                 : std::nullopt;
+    };
+    row_edit_.start(
+        scope_.key, worker::RowEdit::Kind::change, edit,
+        [this](const worker::RowEdit::End& end) { end ? inspect_row() : on_end_(end.error()); },
+        {.call = {.is_repeat = scope_.call.is_repeat}});
+  };
+  const auto query = [this, unspill](const worker::RowEdit::End& end) {
+    if (!end) return on_end_(end.error());
+    query_.run(
+        scope_.key,
+        [key = std::string(scope_.key), choice = choice_](store::Store& store) {
+          return find_spilled(store, key, choice);
+        },
+        unspill, keys::QueryKind::read);
+  };
+  row_edit_.start(scope_.key, worker::RowEdit::Kind::read,
+                  [](const keys::StateSnapshot&) { return std::optional<keys::Change>(); }, query,
+                  {.call = {.is_repeat = scope_.call.is_repeat}});
+}
+
+bool MessageEdit::must_unspill(const keys::StateSnapshot& snapshot) const {
+  const OutboxPtr outbox = outbox_of(snapshot.parts);
+  return !has_unspilled_ && outbox && !outbox->lists.empty() &&
+         chosen_in_memory(outbox).size() < choice_.handles.size();
+}
+
 // Whether dead letters must be fetched from the store. A name refers to dead letters only if no pending
 // message has that name, or if this is a retry.
 bool MessageEdit::must_fetch_dead_letters(const keys::StateSnapshot& snapshot) const {
   const OutboxPtr outbox = outbox_of(snapshot.parts);
   if (!outbox || outbox->dead == 0 || staged_) return false;
-  const auto pending =
-      std::ranges::count_if(outbox->messages, [this](const auto& each) { return choice_.has(*each); });
+  const auto pending = std::ssize(chosen_in_memory(outbox));
   return choice_.handles.empty() ? pending == 0 || is_retry() : pending < std::ssize(choice_.handles);
 }
 
@@ -317,10 +376,12 @@ void MessageEdit::inspect_row() {
   const auto inspect = [this](const keys::StateSnapshot& snapshot) {
     needs_staged_jobs_ = must_fetch_staged_jobs(snapshot);
     needs_dead_letters_ = must_fetch_dead_letters(snapshot);
+    needs_unspilling_ = must_unspill(snapshot);
     return std::optional<keys::Change>();
   };
   const auto then = [this](const worker::RowEdit::End& end) {
     if (!end) return on_end_(end.error());
+    if (needs_unspilling_) return unspill_chosen();
     needs_staged_jobs_ ? fetch_staged_jobs(StagedSearch::Depth::quick) : fetch_dead_letters();
   };
   row_edit_.start(scope_.key, worker::RowEdit::Kind::read, inspect, then,
@@ -370,7 +431,8 @@ void MessageEdit::start_cancel_or_retry(std::optional<DeadMessages> dead) {
         return change_for_cancel_or_retry(snapshot, dead);
       },
       [this](const worker::RowEdit::End& end) {
-        const bool starts_over = end && (needs_staged_jobs_ || needs_dead_letters_) && !row_edit_.earlier();
+        const bool starts_over =
+            end && (needs_staged_jobs_ || needs_dead_letters_ || needs_unspilling_) && !row_edit_.earlier();
         if (!starts_over) return report_result(end);
         // A turn can't wait for its row to be stored, and until then the query would return the same jobs.
         needs_staged_jobs_&& scope_.turn != 0 ? restart_timer_.after(limits::staged_jobs_retry)
@@ -394,10 +456,7 @@ std::optional<keys::Change> MessageEdit::change_for_cancel_or_retry(const keys::
     change.alarm = WallTime{};
     changes.push_back({.id = alarm_id(snapshot.alarm), .aborts = true});
   }
-  std::size_t due = 0;
-  for (const MessagePtr& each : messages_of(outbox)) {
-    due += each->due <= now;
-    if (!choice_.has(*each)) continue;
+  for (const MessagePtr& each : chosen_in_memory(outbox)) {
     if (!is_retry()) changes.push_back({.id = each->handle(), .aborts = true});
     if (is_retry() && each->failures > 0) changes.push_back({each->id, each->retried(now)});
   }
@@ -417,19 +476,23 @@ std::optional<keys::Change> MessageEdit::change_for_cancel_or_retry(const keys::
   }
 
   needs_dead_letters_ = dead ? !can_remove_all(outbox, changes) : must_fetch_dead_letters(snapshot);
+  needs_unspilling_ = must_unspill(snapshot);
   if (!is_found && names_alarm && snapshot.alarm != WallTime{})
     refusal_ = {.code = api::Code::conflict,
                 .detail = "the alarm is already due, and is retried automatically if it fails",
                 .remedy = "To fire it again now, set it with Ringside-Alarm: 0s."};
   else if (!is_found)
     refusal_ = no_such_message(choice_);
-  else if (is_retry() && !has_room(outbox, changes))
-    refusal_ = no_room_error(1);
-  // Retried dead letters must not use up the outbox space that the key needs for new messages.
+  else if (is_retry())
+    refusal_ = refuse_growth(context_, outbox, changes);
+  // Retried dead letters are always resident, and must not use up the memory that the key needs for new messages.
+  const auto due =
+      std::ranges::count_if(messages_of(outbox), [now](const MessagePtr& each) { return each->due <= now; });
   if (is_retry() && !chosen_dead_letters.empty() &&
-      (due >= limits::outbox_messages / 4 || !has_room(outbox, changes)))
+      (refusal_ || std::cmp_greater_equal(due, limits::outbox_messages / 4) || (outbox && outbox->is_full())))
     refusal_ = outbox_full_error(*chosen_dead_letters.front());
-  if (needs_dead_letters_ || refusal_ || (changes.empty() && !change.alarm && !staged_)) return std::nullopt;
+  if (needs_dead_letters_ || needs_unspilling_ || refusal_ || (changes.empty() && !change.alarm && !staged_))
+    return std::nullopt;
   if (staged_) staged_->add_removal(change.operations);
   for (MessageChange& each : changes) change.operations.add(std::move(each));
   return change;
@@ -440,8 +503,8 @@ std::optional<keys::Change> MessageEdit::change_for_cancel_or_retry(const keys::
 bool MessageEdit::run_waiting_messages(const OutboxPtr& outbox, WallTime now,
                                        std::vector<MessageChange>& changes) {
   bool is_found = false;
-  for (const MessagePtr& each : messages_of(outbox)) {
-    if (each->failures > 0 || each->target.empty() || !choice_.has(*each)) continue;
+  for (const MessagePtr& each : chosen_in_memory(outbox)) {
+    if (each->failures > 0 || each->target.empty()) continue;
     if (each->name != choice_.name && std::ranges::count(choice_.handles, each->handle()) == 0) continue;
     is_found = true;
     if (each->due_since() <= now) continue;

@@ -64,6 +64,9 @@ class MessageEdit {
   void inspect_row();
   [[nodiscard]] bool must_fetch_staged_jobs(const keys::StateSnapshot&) const;
   void fetch_staged_jobs(StagedSearch::Depth);
+  [[nodiscard]] std::vector<MessagePtr> chosen_in_memory(const OutboxPtr&) const;
+  [[nodiscard]] bool must_unspill(const keys::StateSnapshot&) const;
+  void unspill_chosen();
   void fetch_dead_letters();
   [[nodiscard]] bool are_staged_jobs_outdated(const keys::StateSnapshot&) const;
   void start_cancel_or_retry(std::optional<DeadMessages>);
@@ -87,6 +90,8 @@ class MessageEdit {
   std::optional<StagedJobs> staged_;     // those that the cancellation has found
   bool needs_staged_jobs_ = false;       // the last edit needs staged jobs from the store
   bool needs_dead_letters_ = false;      // the last edit needs dead letters from the store
+  bool needs_unspilling_ = false;        // the last edit lacks messages that may be spilled
+  bool has_unspilled_ = false;           // none of the chosen messages is spilled any more
   std::optional<api::Problem> refusal_;  // why the last edit was rejected
   net::Timer restart_timer_{context_.timers, [this] { inspect_row(); }};
   worker::RowEdit row_edit_;

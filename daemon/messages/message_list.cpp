@@ -9,7 +9,7 @@ namespace {
 
 using MessagePage = store::Page<KeyedMessage>;
 
-// Returns a key's pending messages (no dead letters), with its alarm first.
+// Returns a key's resident messages, with its alarm first.
 store::Answer<std::vector<MessagePtr>> read_pending_messages(store::Store& store, std::string_view key) {
   const auto rows = store.read({&key, 1});
   if (!rows) return rows.error();
@@ -35,6 +35,10 @@ store::Answer<MessagePage> read_messages(store::Store& store, const MessageScan&
 
 store::Answer<MessagePtr> read_chosen_message(store::Store& store, const std::string& key,
                                               const MessageChoice& choice) {
+  // In this order, because a message may move from the first place to the second meanwhile.
+  const auto spilled = find_spilled(store, key, choice);
+  if (!spilled) return spilled.error();
+  if (!spilled->messages.empty()) return spilled->messages.front().message;
   const auto pending = read_pending_messages(store, key);
   if (!pending) return pending.error();
   for (const MessagePtr& each : *pending)

@@ -7,11 +7,29 @@
 #include "daemon/obs/log.hpp"
 
 namespace ringside::messages {
+namespace {
 
-Node::Node(keys::KeyService& service, obs::StateMetrics& metrics, int max_concurrency)
+bool are_large(const MessageCounts& counts) {
+  return counts.due + counts.failing + counts.dead >= limits::shared_counts_from;
+}
+
+}  // namespace
+
+std::string to_string(const MessageCounts& counts) {
+  return std::to_string(counts.due) + " " + std::to_string(counts.failing) + " " +
+         std::to_string(counts.dead) + " " + std::to_string(counts.oldest_due.count());
+}
+
+MessageCounts parse_counts(std::string_view text) {
+  const auto next = [&text] { return integer_or(take_until(text, ' '), 0); };
+  return {next(), next(), next(), Millis(next())};
+}
+
+Node::Node(keys::KeyService& service, obs::StateMetrics& metrics, const config::Config& config)
     : FeatureNode(type_tag<Node>),
-      job_slots(max_concurrency),
-      outboxes([this] { return paused(); }, [this](const Cancelled& message) { deliveries.cancel(message); }),
+      job_slots(config.app.max_concurrency),
+      outboxes([this] { return paused(); }, [this](const Cancelled& message) { deliveries.cancel(message); },
+               static_cast<std::size_t>(config.state.outbox_max)),
       metrics_(metrics) {
   service.add_store_poll(*this);
 }
@@ -49,6 +67,34 @@ void Node::on_wrong_clock(std::function<void(std::vector<std::string>)> repair) 
   on_wrong_clock_ = std::move(repair);
 }
 
+void Node::on_large_counts(std::function<void()> share) {
+  const std::lock_guard lock(counts_mutex_);
+  on_large_counts_ = std::move(share);
+}
+
+std::optional<MessageCounts> Node::own_counts() {
+  const std::lock_guard lock(counts_mutex_);
+  return borrowed_counts_ ? std::nullopt : std::optional(total_counts());
+}
+
+// Small counts are cheap, and this member's own are more recent.
+void Node::borrow_counts(const MessageCounts& counts) {
+  if (!are_large(counts)) return stop_borrowing_counts();
+  const std::lock_guard lock(counts_mutex_);
+  borrowed_counts_ = counts;
+  borrowed_until_ = Clock::now() + limits::shared_counts_time;
+}
+
+void Node::stop_borrowing_counts() {
+  const std::lock_guard lock(counts_mutex_);
+  borrowed_until_ = Instant::min();
+}
+
+bool Node::has_borrowed_counts() {
+  const std::lock_guard lock(counts_mutex_);
+  return Clock::now() < borrowed_until_;
+}
+
 void Node::receive_permits(PermitBatch batch) {
   const std::lock_guard lock(queues_mutex_);
   if (permit_receiver_) permit_receiver_(std::move(batch));
@@ -83,19 +129,22 @@ store::Answer<void> Node::on_open(store::Sql& db, keys::StoreHealth& health) {
 store::Answer<void> Node::poll(store::Sql* db, keys::ServerId server, const ring::Slices& slices,
                                WallTime now, keys::StoreHealth& health) {
   if (auto read = server == 0 ? reload_paused_paths(*db, health) : store::Answer<void>(); !read) return read;
-  const auto counts = db != nullptr ? count_messages(*db, slices, now) : MessageCounts();
+  const bool is_borrowed = has_borrowed_counts();
+  const auto counts = db != nullptr && !is_borrowed ? count_messages(*db, slices, now) : MessageCounts();
   if (!counts) return counts.error();
   const auto ahead = db != nullptr ? keys_ahead_of_clock(*db, slices, now) : std::vector<std::string>();
   if (!ahead) return ahead.error();
   const std::lock_guard lock(counts_mutex_);
   if (!ahead->empty() && on_wrong_clock_) on_wrong_clock_(*ahead);
-  counts_[server] = *counts;
+  if (!is_borrowed) counts_[server] = *counts;
+  if (Clock::now() >= borrowed_until_ && !is_borrowed) borrowed_counts_.reset();
   publish_metrics_and_warnings(health);
+  if (are_large(total_counts()) && on_large_counts_) on_large_counts_();
   return {};
 }
 
-// Updates the metrics and the warnings of `ringside status`. Requires counts_mutex_.
-void Node::publish_metrics_and_warnings(keys::StoreHealth& health) {
+MessageCounts Node::total_counts() const {
+  if (borrowed_counts_) return *borrowed_counts_;
   MessageCounts total;
   for (const MessageCounts& each : counts_) {
     total.due += each.due;
@@ -103,6 +152,12 @@ void Node::publish_metrics_and_warnings(keys::StoreHealth& health) {
     total.dead += each.dead;
     total.oldest_due = std::max(total.oldest_due, each.oldest_due);
   }
+  return total;
+}
+
+// Updates the metrics and the warnings of `ringside status`. Requires counts_mutex_.
+void Node::publish_metrics_and_warnings(keys::StoreHealth& health) {
+  const MessageCounts total = total_counts();
   const std::vector<std::string> paths = paused()->paths(), queues = paused()->queues();
   metrics_.messages_due.set(total.due);
   metrics_.messages_failing.set(total.failing);

@@ -20,9 +20,13 @@
 
 namespace ringside::messages {
 
+// The four numbers of MessageCounts, separated by spaces. The time is in milliseconds.
+[[nodiscard]] std::string to_string(const MessageCounts&);
+[[nodiscard]] MessageCounts parse_counts(std::string_view);
+
 class Node final : public worker::FeatureNode, keys::StorePoll {
  public:
-  Node(keys::KeyService&, obs::StateMetrics&, int max_concurrency);
+  Node(keys::KeyService&, obs::StateMetrics&, const config::Config&);
 
   [[nodiscard]] keys::PartType& part_type() override { return outboxes; }
   [[nodiscard]] std::unique_ptr<worker::FeatureWorker> make_worker(worker::WorkerSetup) override;
@@ -34,6 +38,13 @@ class Node final : public worker::FeatureNode, keys::StorePoll {
 
   // The function is called on a store thread with the result of keys_ahead_of_clock(), unless that is empty.
   void on_wrong_clock(std::function<void(std::vector<std::string>)>);
+
+  // These four are for SharedCounts. The function is called on a store thread after each poll, while the counts are
+  // large. Borrowed counts take the place of this member's own queries.
+  void on_large_counts(std::function<void()>);
+  [[nodiscard]] std::optional<MessageCounts> own_counts();  // nullopt: they are borrowed
+  void borrow_counts(const MessageCounts&);
+  void stop_borrowing_counts();
 
   // Passes a batch from another member on to the scheduler's worker, which has set the receiver.
   void receive_permits(PermitBatch);
@@ -55,11 +66,16 @@ class Node final : public worker::FeatureNode, keys::StorePoll {
   // Called periodically for each store server. Counts the due, failing and dead-lettered messages.
   store::Answer<void> poll(store::Sql*, keys::ServerId, const ring::Slices&, WallTime now,
                            keys::StoreHealth&) override;
+  [[nodiscard]] bool has_borrowed_counts();
+  [[nodiscard]] MessageCounts total_counts() const;  // requires counts_mutex_
   void publish_metrics_and_warnings(keys::StoreHealth&);
 
   obs::StateMetrics& metrics_;
   std::mutex counts_mutex_;  // also guards the metrics, which allow only one writer at a time
   std::array<MessageCounts, keys::most_servers> counts_{};
+  std::optional<MessageCounts> borrowed_counts_;  // shown until this member counts again
+  Instant borrowed_until_ = Instant::min();
+  std::function<void()> on_large_counts_;                         // guarded by counts_mutex_
   std::function<void(std::vector<std::string>)> on_wrong_clock_;  // guarded by counts_mutex_
   std::atomic<bool> has_paused_ = false;  // saves taking the lock, since usually nothing is paused
   mutable std::mutex paused_mutex_;       // may be taken while a shard is locked

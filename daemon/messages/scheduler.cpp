@@ -85,9 +85,11 @@ Message on_dead_message(const std::string& key, const Message& dead, Rng& rng) {
 
 // Every run of a schedule can add an on_dead notice, so the outbox may fill up. A notice that does not fit is
 // dead-lettered at once, so that an operator can retry it.
-void add_on_dead_notice(keys::Operations& changes, const OutboxPtr& outbox, Message notice) {
+void add_on_dead_notice(keys::Operations& changes, const Outboxes& outboxes, const OutboxPtr& outbox,
+                        Message notice) {
   changes.add(MessageChange{.message = notice});
-  if (has_room(outbox, changes.of<MessageChange>(), limits::outbox_reserve_factor)) return;
+  if (outboxes.room_for(outbox, changes.of<MessageChange>(), limits::outbox_reserve_factor) == Room::enough)
+    return;
   notice.attempts.last = std::exchange(notice.due, {});
   notice.failures = 1;
   notice.cause = api::row(api::Code::outbox_full).name;
@@ -100,6 +102,7 @@ Delivery::Delivery(Scheduler& scheduler, worker::Context& context)
     : row(context),
       scheduler_(scheduler),
       exchange_(context, *this),
+      query_(context, [this](const api::Problem&) { finish(DueEnd::failed); }),
       retry_timer_(context.timers, [this] { finish(DueEnd::postponed); }) {}
 
 void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResult&)> then,
@@ -120,6 +123,8 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
     key_wait = std::to_string(scheduler_.key_waits_.limit_for(*due.message).count());
     if (scheduler_.key_waits_.has_waited(*due.message)) key_wait += goes_first_suffix;
   }
+  const std::string after =
+      due.after ? to_string(due.after) : std::string(may_be_followed() ? no_predecessor : "");
   if (due.message) {
     request.delivery = id;
     request.feature_fields = {
@@ -128,6 +133,7 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
          {queue_field, due.queue},
          {start_by_field, start_by},
          {key_wait_field, key_wait},
+         {after_field, after},
          {scheduler_.node_.outboxes.event_producer().field, due.message->options().event}}};
     request.receiver = due.message->receiver;
     request.link = due.message->trace;
@@ -154,6 +160,27 @@ void Delivery::count_as_started() {
   if (std::exchange(due.has_started, true)) return;
   if (!due.message->is_alarm()) scheduler_.node_.meter_start(due.message->queue, Clock::now());
   if (due.has_permit) scheduler_.permits_.started(due.queue);
+}
+
+// An attempt marker must be cleared before the next one is set, and the features that store events, alarms and
+// reminders expect them to run one at a time.
+bool Delivery::may_be_followed() const {
+  return due.message && due.has_others && !has_attempt_marker_ && !due.message->target.empty() &&
+         due.message->options().event.empty();
+}
+
+// The receiver's turn has ended, so the delivery no longer needs its place there, or among its outbox's deliveries.
+void Delivery::send_interim(const http::ResponseHead& head) {
+  if (!http::find(head.fields, handled_field) || !on_result_ || !may_be_followed() || due.is_unconfirmed ||
+      scheduler_.unconfirmed_ >= limits::member_unconfirmed)
+    return;
+  due.is_unconfirmed = true;
+  ++scheduler_.unconfirmed_;
+  scheduler_.service_.with_key(due.key, [&](keys::Table& table) {
+    scheduler_.node_.outboxes.handled(table, due, scheduler_.service_.now());
+  });
+  scheduler_.destinations_.release(due);
+  scheduler_.start_due_deliveries_soon();
 }
 
 void Delivery::send_reply(const http::ResponseHead& head, bool end) {
@@ -198,6 +225,7 @@ void Delivery::release() {
   admitted();
   snapshot = {};
   due.message.reset();
+  scheduler_.unconfirmed_ -= std::exchange(due.is_unconfirmed, false);
   --scheduler_.in_flight_.of(lane_);
   scheduler_.spare_deliveries_.push_back(this);
   scheduler_.start_due_deliveries_soon();
@@ -451,9 +479,47 @@ void Scheduler::deliver(Lane lane, Backlog* backlog, Due due, Now now) {
 void Scheduler::send_if_ours(Delivery& delivery) {
   const keys::ServerId server = service_.store.server_of(ring::fingerprint32(delivery.due.key));
   if (!on_idle_ && serves_key(delivery.due.key) && service_.member_lease.is_valid(server))
-    return read_row_and_send(delivery);
+    return delivery.due.queue == refill_queue ? read_spilled_page(delivery) : read_row_and_send(delivery);
   if (!delivery.due.message && is_pinned_elsewhere(delivery.due.key)) return ask_pin_holder(delivery);
   delivery.finish(DueEnd::elsewhere);
+}
+
+// --- refills
+
+// Waits for the key's changes to be stored, because the query couldn't find the messages that they have spilled.
+void Scheduler::read_spilled_page(Delivery& delivery) {
+  const auto look = [&delivery](const keys::StateSnapshot& snapshot) {
+    delivery.snapshot = snapshot;
+    return std::optional<keys::Change>();
+  };
+  const auto then = [this, &delivery](const worker::RowEdit::End& end) {
+    if (!end) return delivery.finish(DueEnd::failed);
+    const OutboxPtr outbox = outbox_of(std::exchange(delivery.snapshot, {}).parts);
+    const WallTime now = service_.now().wall;
+    const auto next = outbox ? outbox->next_refill(*node_.paused(), now) : Outbox::NextRefill();
+    if (next.at > now) return delivery.finish();
+    delivery.query_.run(
+        delivery.due.key,
+        [key = delivery.due.key, page = next.page](store::Store& store) {
+          return read_spilled(store, key, page);
+        },
+        [this, &delivery](Refill page) { refill(delivery, std::move(page)); }, keys::QueryKind::read);
+  };
+  delivery.row.start(delivery.due.key, worker::RowEdit::Kind::change, look, then, {.rereads = false});
+}
+
+// If the page is out of date, the key's timer asks for another.
+void Scheduler::refill(Delivery& delivery, Refill page) {
+  if (!serves_key(delivery.due.key)) return delivery.finish(DueEnd::elsewhere);
+  const auto edit = [page = std::move(page)](const keys::StateSnapshot& snapshot) {
+    return is_current(outbox_of(snapshot.parts), page)
+               ? std::optional(keys::Change{.operations = keys::just(page)})
+               : std::nullopt;
+  };
+  delivery.row.start(delivery.due.key, worker::RowEdit::Kind::change, edit,
+                     [&delivery](const worker::RowEdit::End& end) {
+                       delivery.finish(end ? DueEnd::goes_on : DueEnd::failed);
+                     });
 }
 
 // --- messages
@@ -467,9 +533,8 @@ void Scheduler::read_row_and_send(Delivery& delivery) {
   const auto claim = [this, &delivery, &due](const keys::StateSnapshot& snapshot) {
     delivery.snapshot = snapshot;
     if (!due.message)
-      due.message = service_.with_key(due.key, [&](keys::Table& table) {
-        return node_.outboxes.claim(table, due.key, due.queue, service_.now());
-      });
+      service_.with_key(due.key,
+                        [&](keys::Table& table) { node_.outboxes.claim(table, due, service_.now()); });
     else if (due.is_parked)
       due.is_parked =
           !service_.with_key(due.key, [&](keys::Table& table) { return node_.outboxes.unpark(table, due); });
@@ -519,7 +584,9 @@ void Scheduler::take_destination_slots(Delivery& delivery) {
 
 // A busy receiver hasn't run the message, so there is nothing to store, and the message just rejoins its queue. The
 // delivery keeps its slots during the backoff. Otherwise each refusal would start another delivery to the same receiver.
+// A message that was sent ahead of its predecessor's confirmation waits for that instead.
 void Scheduler::retry_later(Delivery& delivery) {
+  if (delivery.due.after) return delivery.finish(DueEnd::postponed);
   delivery.retry_timer_.after(on_idle_ ? Millis::zero() : with_jitter(backoff_after(1), context_.rng));
 }
 
@@ -548,7 +615,7 @@ void Scheduler::stop_waiting_for_receiver(Delivery& delivery, bool is_free) {
 // former owner.
 bool Scheduler::is_inherited(const Due& due) const {
   if (due.message->attempts.poison_status == PoisonStatus::inherited) return true;
-  if (due.message->due >= ring_changed_at_) return false;
+  if (due.message->due >= ring_changed_at_ || due.message->was_spilled_here) return false;
   const std::int64_t since =
       ownership_history_.since(ring::fingerprint32(due.key));  // 0: here by pin or actor type
   return since == 0 || due.message->due < WallTime(Millis(since));
@@ -680,7 +747,7 @@ void Scheduler::record_failure(Delivery& delivery, const OwnResult& result) {
     keys::Change change{.operations = keys::just(MessageChange{after.id, after})};
     if (after.is_dead()) after = after.without_schedule();
     if (after.is_dead() && !after.options().on_dead.empty())
-      add_on_dead_notice(change.operations, outbox_of(snapshot.parts),
+      add_on_dead_notice(change.operations, node_.outboxes, outbox_of(snapshot.parts),
                          on_dead_message(due.key, after, context_.rng));
     if (!std::exchange(is_logged, true)) log_.record_failure(due.key, *before, after, result);
     return change;

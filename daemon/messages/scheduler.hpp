@@ -31,6 +31,7 @@
 #include "daemon/worker/exchange/exchange_handle.hpp"
 #include "daemon/worker/state/own_call.hpp"
 #include "daemon/worker/state/row_edit.hpp"
+#include "daemon/worker/state/store_query.hpp"
 
 namespace ringside::messages {
 
@@ -56,15 +57,17 @@ class Delivery final : worker::Downstream {
  private:
   friend class Scheduler;
 
-  // The exchange calls these five. admitted() frees the delivery's slot in its Backlog. The next three pass on the
+  // The exchange calls these six. admitted() frees the delivery's slot in its Backlog. The next four pass on the
   // response, and more_body() asks for more of the request.
   void admitted() override;
+  void send_interim(const http::ResponseHead&) override;
   void send_reply(const http::ResponseHead&, bool end) override;
   void send_reply_end(const http::Trailers&) override;
   void abort_reply() override { post_result(); }
   void more_body() override { exchange_.send_body(unsent_body_); }
-  void post_result();       // schedules the call of `on_result_`
-  void count_as_started();  // for the rate of its queue
+  void post_result();                          // schedules the call of `on_result_`
+  void count_as_started();                     // for the rate of its queue
+  [[nodiscard]] bool may_be_followed() const;  // whether other messages may start once its turn has ended
   void release_permit();
   void release();  // makes the object available for the next timer
 
@@ -80,6 +83,7 @@ class Delivery final : worker::Downstream {
   OwnResult result_;
   bool awaits_grpc_status_ = false;  // the result is in the gRPC status, which is still to come
   worker::ExchangeHandle exchange_;
+  worker::StoreQuery query_;                    // for refill_queue
   net::Timer retry_timer_;                      // pending while the receiver is busy
   std::unique_ptr<worker::OwnCall> turn_call_;  // set while it waits for its receiver without a permit
 };
@@ -131,6 +135,8 @@ class Scheduler {
   void start_queued(Now);
   void deliver(keys::Lane, Backlog*, Due, Now);
   void send_if_ours(Delivery&);
+  void read_spilled_page(Delivery&);
+  void refill(Delivery&, Refill page);
   void read_row_and_send(Delivery&);
   void take_destination_slots(Delivery&);  // applies the limits per receiving key and member
   void retry_later(Delivery&);
@@ -161,6 +167,7 @@ class Scheduler {
   QueuePermits permits_;
   KeyWaits key_waits_;
   keys::PerLane<std::size_t> in_flight_{};
+  std::size_t unconfirmed_ = 0;              // the deliveries with Due::is_unconfirmed
   std::deque<Delivery> deliveries_;          // grows to the peak number in flight
   std::vector<Delivery*> spare_deliveries_;  // the unused elements of deliveries_
   bool is_run_scheduled_ = false;
@@ -175,6 +182,6 @@ class Scheduler {
 
 // Builds the on_dead message, which tells the outbox's key that one of its messages has been dead-lettered.
 [[nodiscard]] Message on_dead_message(const std::string& key, const Message& dead, Rng&);
-void add_on_dead_notice(keys::Operations& changes, const OutboxPtr&, Message notice);
+void add_on_dead_notice(keys::Operations& changes, const Outboxes&, const OutboxPtr&, Message notice);
 
 }  // namespace ringside::messages

@@ -4,17 +4,20 @@
 // The `request` column consists of four lines followed by the body. The fields of a line are separated by
 // spaces, and percent-encoded like keys. Most messages have only the first field of each line.
 //
-//   1  the flags `s` (has_sender), `o` (keeps_order) and `d` (is_detached); attempts; timeout; most_runs; cron; on_dead;
-//      deadline
+//   1  the flags `s` (has_sender), `o` (keeps_order), `d` (is_detached) and `e` (may_be_early); attempts; timeout;
+//      most_runs; cron; on_dead; deadline
 //   2  the target
 //   3  the Content-Type
 //   4  the traceparent; tracestate; baggage; event
+//
+// The `number` column sorts a key's resident messages first, then the spilled ones, and then the dead letters.
 #include "daemon/messages/tables.hpp"
 
 #include <algorithm>
 #include <map>
 
 #include "daemon/base/text.hpp"
+#include "daemon/ring/hash.hpp"
 
 namespace ringside::messages {
 
@@ -26,25 +29,53 @@ using Type = store::Column::Type;
 // The functions below read these columns by position.
 const store::TableSchema message_table({
     .name = "ringside_messages",
-    .columns = {{"number", Type::number},
-                {"id", Type::sorted_text},
-                {.name = "name", .type = Type::text, .constraint = ""},
-                {"receiver", Type::sorted_text},
-                {"request", Type::bytes},
-                {"due", Type::number},
-                {"every", Type::number},
-                {"failures", Type::number},
-                {"failing_since", Type::number},
-                {.name = "cause", .type = Type::text, .constraint = ""},
-                {"queue", Type::sorted_text},
-                {.name = "valid_from", .type = Type::number, .constraint = ""}},
+    .columns =
+        {{"number", Type::number},
+         {"id", Type::sorted_text},
+         {.name = "name", .type = Type::text, .constraint = ""},
+         {"receiver", Type::sorted_text},
+         {"request", Type::bytes},
+         {"due", Type::number},
+         {"every", Type::number},
+         {"failures", Type::number},
+         {"failing_since", Type::number},
+         {.name = "cause", .type = Type::text, .constraint = ""},
+         {"queue", Type::sorted_text},
+         {.name = "valid_from", .type = Type::number, .constraint = ""},
+         // These are 0 unless the message is spilled. `sequence` is a hash of the receiver, because an index
+         // entry has no room for two keys, and is only set in a SpillList::Kind::queue.
+         {.name = "list", .type = Type::number, .constraint = "NOT NULL DEFAULT 0"},
+         {.name = "place", .type = Type::number, .constraint = "NOT NULL DEFAULT 0"},
+         {.name = "sequence", .type = Type::number, .constraint = "NOT NULL DEFAULT 0"}},
     .primary_key = {"key", "slice", "number"},
     .indexes = {{"ringside_messages_id", "(id)"},
                 {"ringside_messages_failing", "(key, slice, number, due, failures) WHERE failures > 0"},
-                {"ringside_messages_valid", "(valid_from) WHERE valid_from > 0"}},
+                {"ringside_messages_valid", "(valid_from) WHERE valid_from > 0"},
+                {"ringside_messages_list", "(key, slice, list, place, number) WHERE list > 0"},
+                {"ringside_messages_sequence", "(key, slice, sequence, place) WHERE sequence > 0"}},
+});
+constexpr int list_column = 14, message_columns = 17;
+
+// One SpillList per row.
+const store::TableSchema list_table({
+    .name = "ringside_spill_lists",
+    .columns = {{"list", Type::number},
+                {"kind", Type::number, store::Column::Update::always},
+                {"name", Type::text, store::Column::Update::always},
+                {"messages", Type::number, store::Column::Update::always},
+                {"bytes", Type::number, store::Column::Update::always},
+                {"first_place", Type::number, store::Column::Update::always},
+                {"last_number", Type::number, store::Column::Update::always},
+                {"due", Type::number, store::Column::Update::always},
+                {"blocked", Type::number, store::Column::Update::always}},
+    .primary_key = {"key", "slice", "list"},
+    .is_updated_often = true,
 });
 
-const std::string is_pending_sql = "number < " + std::to_string(first_dead_number),
+constexpr std::int64_t spilled_number_offset = first_dead_number / 2;
+
+const std::string is_resident_sql = "number < " + std::to_string(spilled_number_offset),
+                  is_pending_sql = "number < " + std::to_string(first_dead_number),
                   is_dead_sql = "number >= " + std::to_string(first_dead_number);
 
 std::string take_decoded_word(std::string_view& line) {
@@ -58,6 +89,7 @@ std::string request_column(const Message& message) {
   if (message.has_sender) text += 's';
   if (message.keeps_order) text += 'o';
   if (message.is_detached) text += 'd';
+  if (message.may_be_early) text += 'e';
   if (message.own_options || message.attempts != Attempts())
     text += " " + to_string(message.attempts) + " " + std::to_string(options.timeout.count()) + " " +
             std::to_string(options.most_runs) + " " + store::key_text(options.cron) + " " +
@@ -72,7 +104,7 @@ std::string request_column(const Message& message) {
   return text;
 }
 
-KeyedMessage message_from_row(const store::ResultRow& row) {
+Message parse_message_row(const store::ResultRow& row) {
   std::string_view rest = row.text(6);
   auto words = take_until(rest, '\n'), target = take_until(rest, '\n'), type = take_until(rest, '\n'),
        context = take_until(rest, '\n');
@@ -87,6 +119,7 @@ KeyedMessage message_from_row(const store::ResultRow& row) {
                   .has_sender = flags.find('s') != flags.npos,
                   .keeps_order = flags.find('o') != flags.npos,
                   .is_detached = flags.find('d') != flags.npos,
+                  .may_be_early = flags.find('e') != flags.npos,
                   .every = Millis(row.number(8)),
                   .due = row.time(7),
                   .failures = row.number(9),
@@ -102,21 +135,95 @@ KeyedMessage message_from_row(const store::ResultRow& row) {
                          take_decoded_word(context), take_decoded_word(context), take_decoded_word(context),
                          words.empty() ? std::nullopt : std::optional(Millis(integer_or(words, 0)))});
   }
-  return {store::key_of(row.text(0)), std::make_shared<const Message>(std::move(message))};
+  return message;
 }
 
-void insert_message(const Message& message, store::PartRows& rows) {
+KeyedMessage message_from_row(const store::ResultRow& row) {
+  return {store::key_of(row.text(0)), std::make_shared<const Message>(parse_message_row(row))};
+}
+
+SpilledMessage spilled_from_row(const store::ResultRow& row) {
+  Message message = parse_message_row(row);
+  message.number -= spilled_number_offset;
+  return {std::make_shared<const Message>(std::move(message)), row.number(list_column)};
+}
+
+SpillList list_from_row(const store::ResultRow& row) {
+  return {row.number(2),
+          static_cast<SpillList::Kind>(row.number(3)),
+          store::key_of(row.text(4)),
+          {std::max<std::int64_t>(1, row.number(5)), row.number(6), row.number(7), row.number(8), row.time(9),
+           row.number(10) != 0}};
+}
+
+// `list` is the one that the message is spilled to, if any.
+void insert_message(const Message& message, store::PartRows& rows, const SpillList* list = nullptr) {
+  const std::int64_t sequence = list != nullptr && list->kind == SpillList::Kind::queue
+                                    ? std::int64_t{1} + ring::fingerprint32(message.receiver)
+                                    : 0;
   const auto text = [&rows](std::string_view raw) { return rows.keep(store::key_text(raw)); };
-  rows.insert(message_table, {message.number, rows.keep(to_string(message.id)), text(message.name),
-                              text(message.receiver), store::Bytes{rows.keep(request_column(message))},
-                              store::millis(message.due), message.every.count(), message.failures,
-                              store::millis(message.failing_since), text(message.cause), text(message.queue),
-                              store::millis(message.is_dead() ? WallTime{} : message.valid_from)});
+  rows.insert(
+      message_table,
+      {message.number + (list != nullptr ? spilled_number_offset : 0), rows.keep(to_string(message.id)),
+       text(message.name), text(message.receiver), store::Bytes{rows.keep(request_column(message))},
+       store::millis(message.due), message.every.count(), message.failures,
+       store::millis(message.failing_since), text(message.cause), text(message.queue),
+       store::millis(message.is_dead() ? WallTime{} : message.valid_from), list != nullptr ? list->id : 0,
+       list != nullptr ? list->place_of(message) : 0, sequence});
+}
+
+const SpillList* list_with_id(const OutboxPtr& outbox, std::int64_t id) {
+  if (!outbox) return nullptr;
+  const auto found = std::ranges::lower_bound(outbox->lists, id, {}, &SpillList::id);
+  return found != outbox->lists.end() && found->id == id ? &*found : nullptr;
+}
+
+// A message may have moved several times since the last write, and only its last move says where it is now.
+void write_spilled_messages(const OutboxPtr& outbox, store::PartRows& rows) {
+  std::set<keys::RepeatId> moved;
+  outbox->spill_log.visit_backwards([&](const SpillLog::Entry& entry) {
+    const keys::RepeatId id = entry.message->id;
+    if (moved.contains(id)) return true;
+    if (entry.from != 0) {
+      moved.insert(id);
+      rows.remove_by_id(message_table, id);
+    }
+    if (entry.to != 0) insert_message(*entry.message, rows, list_with_id(outbox, entry.to));
+    return true;
+  });
+}
+
+void write_lists(const OutboxPtr& before, const OutboxPtr& after, store::PartRows& rows) {
+  static const std::string remove = list_table.erase + " AND list = $3";
+  if (before)
+    for (const SpillList& list : before->lists)
+      if (list_with_id(after, list.id) == nullptr) rows.run(remove, {list.id});
+  if (!after) return;
+  for (const SpillList& list : after->lists) {
+    const SpillList* const former = list_with_id(before, list.id);
+    if (former != nullptr &&
+        std::tie(former->kind, former->name, former->totals) == std::tie(list.kind, list.name, list.totals))
+      continue;
+    const auto& [messages, bytes, first_place, last_number, due, is_blocked] = list.totals;
+    rows.insert(list_table,
+                {list.id, static_cast<std::int64_t>(list.kind), rows.keep(store::key_text(list.name)),
+                 messages, bytes, first_place, last_number, store::millis(due), std::int64_t{is_blocked}});
+  }
+}
+
+// Call this before reading the key's messages, so that they are at least as new as the version.
+store::Answer<void> read_version(store::Sql& db, std::string_view key, keys::Version& version) {
+  return db.select("SELECT version FROM ringside_state WHERE key = $1 AND slice = $2",
+                   {store::key_text(key), ring::slice_of(key)},
+                   [&](const store::ResultRow& row) { version = {row.number(0)}; });
 }
 
 // Continues a subquery for the messages of a row of ringside_state. A further condition must follow.
 const std::string own_messages_sql = " FROM ringside_messages AS own WHERE " + store::in_shard_sql +
                                      "own.key = ringside_state.key AND own.slice = ringside_state.slice AND ";
+// The same for its spill lists, without a further condition.
+const std::string own_lists_sql = " FROM ringside_spill_lists AS lists WHERE " + store::in_shard_sql +
+                                  "lists.key = ringside_state.key AND lists.slice = ringside_state.slice";
 
 class MessageTables final : public store::PartTables {
  public:
@@ -130,7 +237,7 @@ class MessageTables final : public store::PartTables {
                                             {"ringside_state_sends",
                                              "(slice, next_message, key) WHERE next_message > 0",
                                              store::Index::In::postgres}}},
-                    .tables = {&message_table},
+                    .tables = {&message_table, &list_table},
                     .store_column = "paused"}) {}
 
   // The value of the summary column that the constructor declares, in the key's row of ringside_state.
@@ -138,18 +245,28 @@ class MessageTables final : public store::PartTables {
     return store::millis(next_due(static_cast<const Outbox*>(&part)));
   }
 
-  // Dead letters are only counted.
+  // Dead letters are only counted, and spilled messages are only described by their lists.
   [[nodiscard]] store::Answer<std::vector<keys::PartPtr>> load(
       store::Sql& db, const store::WantedParts& wanted) const override {
     static const std::string count_dead = "SELECT key, (SELECT count(*)" + own_messages_sql + is_dead_sql +
+                                          "), (SELECT count(*)" + own_lists_sql +
                                           ") FROM ringside_state WHERE ",
+                             select_lists =
+                                 "SELECT " + list_table.column_names + " FROM ringside_spill_lists WHERE ",
                              select_pending = "SELECT " + message_table.column_names +
-                                              " FROM ringside_messages WHERE " + is_pending_sql + " AND ";
+                                              " FROM ringside_messages WHERE " + is_resident_sql + " AND ";
     std::map<std::string, std::int64_t> dead;
     std::map<std::string, std::vector<MessagePtr>> pending;
+    std::map<std::string, std::vector<SpillList>> lists;
+    bool has_lists = false;
     auto done = db.select_of_keys(count_dead, wanted.keys, [&](const store::ResultRow& row) {
       dead[store::key_of(row.text(0))] = row.number(1);
+      has_lists = has_lists || row.number(2) > 0;
     });
+    if (done && has_lists)
+      done = db.select_of_keys(select_lists, wanted.keys, [&](const store::ResultRow& row) {
+        lists[store::key_of(row.text(0))].push_back(list_from_row(row));
+      });
     if (done)
       done = db.select_of_keys(select_pending, wanted.keys, [&](const store::ResultRow& row) {
         auto [key, message] = message_from_row(row);
@@ -160,8 +277,17 @@ class MessageTables final : public store::PartTables {
     std::vector<keys::PartPtr> parts;
     for (std::size_t i = 0; i < wanted.keys.size(); ++i) {
       const std::string key(wanted.keys[i]);
+      // If another member has written between these queries, we may have missed a list that holds back a message. A
+      // stand-in has the same effect, and the attempt to refill from it finds the conflict.
+      if (std::ranges::any_of(pending[key], &Message::may_be_early)) {
+        keys::Version latest;
+        if (done = read_version(db, key, latest); !done) return std::move(done).error();
+        if (latest != wanted.versions[i])
+          lists[key] = {{1, SpillList::Kind::queue, {}, {.messages = 1, .due = pending[key].front()->due}}};
+      }
       std::ranges::sort(pending[key], {}, &Message::number);
-      parts.push_back(Outbox::make(pending[key], dead[key], wanted.versions[i]));
+      std::ranges::sort(lists[key], {}, &SpillList::id);
+      parts.push_back(Outbox::make(pending[key], dead[key], wanted.versions[i], lists[key]));
     }
     return parts;
   }
@@ -171,7 +297,9 @@ class MessageTables final : public store::PartTables {
     const OutboxPtr before = outbox_of(write.had), after = outbox_of(write.row.parts);
     for (const MessagePtr& each : only_in(before, after)) rows.remove_by_id(message_table, each->id);
     for (const MessagePtr& each : only_in(after, before)) insert_message(*each, rows);
+    write_lists(before, after, rows);
     if (!after) return;
+    write_spilled_messages(after, rows);
     for (const Outbox::DeadChange& each : after->dead_changes) {
       rows.remove_by_id(message_table, each.id);
       if (each.message) insert_message(*each.message, rows);
@@ -214,8 +342,7 @@ store::Answer<DeadMessages> find_dead(store::Sql& db, std::string_view key, cons
   const auto add = [&](const store::ResultRow& row) {
     if (auto message = message_from_row(row).message; choice.has(*message)) found.messages.push_back(message);
   };
-  auto done = db.select("SELECT version FROM ringside_state" + where_key, {encoded, slice},
-                        [&](const store::ResultRow& row) { found.since = {row.number(0)}; });
+  auto done = read_version(db, key, found.since);
   for (const keys::RepeatId handle : choice.handles)
     if (done) done = db.select(messages + " AND number = $3", {encoded, slice, dead_number(handle)}, add);
   if (done && found.messages.empty() && choice.handles.size() <= 1)
@@ -227,13 +354,65 @@ store::Answer<DeadMessages> find_dead(store::Sql& db, std::string_view key, cons
   return found;
 }
 
+// The lower bounds on `place` skip the index entries of deleted rows, which PostgreSQL keeps until its next vacuum.
+store::Answer<Refill> read_spilled(store::Sql& db, std::string_view key, const WantedPage& wanted) {
+  static const std::string
+      first_page = "SELECT " + message_table.column_names +
+                   " FROM ringside_messages WHERE key = $1 AND slice = $2 AND list > 0 AND list = $3 "
+                   "AND place >= $4 ORDER BY place, number LIMIT $5",
+      checked_page = "WITH page AS (" + first_page +
+                     ") SELECT page.*, (SELECT max(place) FROM ringside_messages AS earlier WHERE "
+                     "earlier.key = $1 AND earlier.slice = $2 AND earlier.sequence > 0 AND "
+                     "earlier.sequence = page.sequence AND earlier.place >= $6 AND earlier.place < "
+                     "page.place AND earlier.list <> $3) FROM page ORDER BY place";
+  const std::string encoded = store::key_text(key);
+  const std::int64_t slice = ring::slice_of(key), rows = wanted.size + 1;
+  Refill page{.list = wanted.list};
+  const auto add = [&](const store::ResultRow& row) {
+    SpilledMessage spilled = spilled_from_row(row);
+    spilled.is_blocked = wanted.others_first_place && !row.is_null(message_columns);
+    if (std::ssize(page.messages) < wanted.size)
+      page.messages.push_back(std::move(spilled));
+    else
+      page.next = spilled.message;
+  };
+  auto done = read_version(db, key, page.since);
+  if (done && wanted.others_first_place)
+    done =
+        db.select(checked_page,
+                  {encoded, slice, wanted.list, wanted.first_place, rows, *wanted.others_first_place}, add);
+  else if (done)
+    done = db.select(first_page, {encoded, slice, wanted.list, wanted.first_place, rows}, add);
+  if (!done) return std::move(done).error();
+  return page;
+}
+
+// The query names only the ids, because with the key as well a planner might choose to scan the key's whole backlog.
+store::Answer<Refill> find_spilled(store::Sql& db, std::string_view key, const MessageChoice& choice) {
+  static const std::string select = "SELECT " + message_table.column_names + " FROM ringside_messages WHERE ";
+  std::vector<keys::RepeatId> ids = choice.handles;
+  std::erase_if(ids, [&](keys::RepeatId id) { return keys::sender_slice(id) != ring::slice_of(key); });
+  Refill found;
+  if (ids.empty()) return found;
+  auto done = read_version(db, key, found.since);
+  if (done)
+    done = db.select_of_ids(select, ids, [&](const store::ResultRow& row) {
+      if (row.number(list_column) == 0 || store::key_of(row.text(0)) != key) return;
+      if (SpilledMessage spilled = spilled_from_row(row); choice.has(*spilled.message))
+        found.messages.push_back(std::move(spilled));
+    });
+  if (!done) return std::move(done).error();
+  return found;
+}
+
 bool MessageChoice::has(const Message& message) const {
   return (receiver.empty() || receiver == message.receiver) &&
          (message.name == name ||
           std::ranges::any_of(handles, [&](keys::RepeatId each) { return message.has_handle(each); }));
 }
 
-// All these statements use partial indexes, so messages scheduled for later add no cost.
+// All these statements use partial indexes, so messages scheduled for later add no cost. Neither do spilled ordered
+// messages, which are all due.
 store::Answer<MessageCounts> count_messages(store::Sql& db, const ring::Slices& slices, WallTime now) {
   MessageCounts counts;
   auto done =
@@ -245,7 +424,13 @@ store::Answer<MessageCounts> count_messages(store::Sql& db, const ring::Slices& 
   if (!done) return std::move(done).error();
   const store::ShardSql due{
       "SELECT CAST(sum(count) AS bigint), min(next_message) FROM (SELECT next_message, (SELECT count(*)" +
-          own_messages_sql + is_pending_sql + " AND due <= $2) AS count FROM ringside_state",
+          own_messages_sql + is_resident_sql +
+          " AND due <= $2) + (SELECT coalesce(sum(CASE WHEN lists.kind <> " +
+          std::to_string(static_cast<int>(SpillList::Kind::delayed)) +
+          " THEN lists.messages ELSE (SELECT count(*)" + own_messages_sql +
+          "own.list > 0 AND own.list = lists.list AND own.place >= lists.first_place AND own.place <= $2) "
+          "END), 0)" +
+          own_lists_sql + ") AS count FROM ringside_state",
       "next_message > 0 AND next_message <= $2 ORDER BY next_message LIMIT " +
           std::to_string(limits::counted_outboxes) + ") AS outboxes"};
   const store::ShardSql alarms{"SELECT count(*), min(alarm) FROM (SELECT alarm FROM ringside_state",

@@ -1,4 +1,4 @@
-// Stores outboxes in the table ringside_messages, and queries it for the API and the metrics. The paused
+// Stores outboxes in the tables ringside_messages and ringside_spill_lists, and queries them for the API and the metrics. The paused
 // paths are in a column of ringside_store. All functions run on a store thread, and may block.
 //
 // A key's outbox holds the messages that it has yet to deliver. A slice is one of the fixed hash ranges by
@@ -50,6 +50,11 @@ struct DeadMessages {
 };
 // Returns the key's matching dead letters, at most limits::chosen_messages + 1 of them.
 [[nodiscard]] store::Answer<DeadMessages> find_dead(store::Sql&, std::string_view key, const MessageChoice&);
+
+// Returns the first page of one of the key's spill lists.
+[[nodiscard]] store::Answer<Refill> read_spilled(store::Sql&, std::string_view key, const WantedPage&);
+// Returns those of the key's spilled messages that the choice names by their ids.
+[[nodiscard]] store::Answer<Refill> find_spilled(store::Sql&, std::string_view key, const MessageChoice&);
 
 struct MessageCounts {
   std::int64_t due = 0, failing = 0, dead = 0;

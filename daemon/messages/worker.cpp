@@ -3,6 +3,7 @@
 #include "daemon/messages/worker.hpp"
 
 #include "daemon/messages/message_edit.hpp"
+#include "daemon/messages/order_stage.hpp"
 #include "daemon/messages/schedule_stage.hpp"
 #include "daemon/messages/stages.hpp"
 #include "daemon/worker/stages/feature_stages.hpp"
@@ -18,6 +19,7 @@ Worker::Worker(Node& shared, worker::WorkerSetup setup)
       on_idle_(std::move(setup.on_idle)) {
   if (setup.index == 0) scheduler_.emplace(setup.context, node, deliveries);
   if (setup.index == 0) clock_repair_.emplace(setup.context, node);
+  if (setup.index == 0) shared_counts_.emplace(setup.context, node);
 }
 
 void Worker::choose_stages(worker::FeatureStages& stages) {
@@ -27,6 +29,7 @@ void Worker::choose_stages(worker::FeatureStages& stages) {
   const keys::Turn& turn = stages.turn_stage().turn();
   auto& slot = stages.add<JobSlotStage>(before_turn, turn, stages.turn_stage().timing(), job_slots_);
   stages.add<DeliveryStage>(before_turn, stages.turn_stage(), slot, deliveries);  // also at the sender
+  stages.add<OrderStage>(in_turn, stages.turn_stage());
   stages.add<ScheduleStage>(in_turn);
   stages.add<IsolatedRetryStage>(in_turn, turn, node, slot);
 }

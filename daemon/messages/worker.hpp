@@ -5,6 +5,7 @@
 #include "daemon/messages/clock_repair.hpp"
 #include "daemon/messages/node.hpp"
 #include "daemon/messages/scheduler.hpp"
+#include "daemon/messages/shared_counts.hpp"
 #include "daemon/messages/turn_reservation.hpp"
 
 namespace ringside::messages {
@@ -35,6 +36,7 @@ class Worker final : public worker::FeatureWorker {
   std::function<void()> on_idle_;
   std::optional<Scheduler> scheduler_;
   std::optional<ClockRepair> clock_repair_;
+  std::optional<SharedCounts> shared_counts_;
 };
 
 [[nodiscard]] inline Node& node_of(const worker::Context& context) {

@@ -112,10 +112,11 @@ class PgSession {
   [[nodiscard]] std::string slice_condition() const {
     return shards() == nullptr ? "" : "slice = ANY($1) AND ";
   }
-  // Replaces in_shard_sql, if the statement has it, with slice_condition().
+  // Replaces each in_shard_sql in the statement with slice_condition().
   [[nodiscard]] std::string with_slice_condition(std::string sql) const {
-    const std::size_t at = sql.find(in_shard_sql);
-    return at == std::string::npos ? sql : sql.replace(at, in_shard_sql.size(), slice_condition());
+    for (std::size_t at = 0; (at = sql.find(in_shard_sql, at)) != std::string::npos;)
+      sql.replace(at, in_shard_sql.size(), slice_condition());
+    return sql;
   }
   // Returns the start of an upsert's ON CONFLICT clause for a table with this primary key column.
   [[nodiscard]] std::string on_conflict_sql(const std::string& column) const {

@@ -287,6 +287,18 @@ QUEUE_MUTATIONS = [
     ("a queue gets one permit too many", "../messages/model/permit_issuer.cpp", "queue.held < limit.concurrency", "queue.held <= limit.concurrency"),
     ("permits ignore the rate", "../messages/model/permit_issuer.cpp", "if (next_permit() > now) return schedule(at, next_permit());", ""),
 ]
+# Long outboxes and shared commits. `scripts/dev simulator --outboxes` has them in every seed.
+OUTBOX_MUTATIONS = [
+    ("a new message passes its receiver's spilled ones", "../messages/model/spill.cpp",
+     "if (find_list(ListKind::receiver, message.receiver) != nullptr) return true;", ""),
+    ("a refill ignores earlier messages in other queues", "../messages/model/spill.cpp", "if (each.is_blocked) blocked", "if (false) blocked"),
+    ("a named message passes spilled ones", "../messages/model/spill.cpp", "if (!message.may_be_early) return false;", "if (true) return false;"),
+    ("a refilled message stays in its list", "../messages/model/spill.cpp", "spill_log.add({spilled.message, spilled.list, 0, version});", ""),
+    ("a spill list ends with its first page", "../messages/model/spill.cpp", "page.next || has_grown ? std::max(totals.messages, known) : known", "known * 0"),
+    ("a receiver assumes that it has handled the previous message", "response_ids.cpp",
+     "return std::ranges::find(recent_receipts_, id) != recent_receipts_.end();", "return bool(id);"),
+    ("a message never names its predecessor", "../messages/model/outbox.cpp", "if (!message.keeps_order) return nullptr;", "if (true) return nullptr;"),
+]
 
 
 def run(command, **options):
@@ -366,7 +378,7 @@ def main():
         for mutation in mutations:
             planted_in(folder, mutation)
     for mutation in (STATE_MUTATIONS + PLACEMENT_MUTATIONS + HANDOVER_MUTATIONS + MESSAGE_MUTATIONS + SILENCE_MUTATIONS + SOCKET_MUTATIONS
-                     + ITEM_MUTATIONS + QUEUE_MUTATIONS):
+                     + ITEM_MUTATIONS + QUEUE_MUTATIONS + OUTBOX_MUTATIONS):
         planted_in("daemon/keys", mutation)
     if options.fit:
         return

@@ -84,12 +84,12 @@ def cpu_table(base, limit, title, results):
                 f"{f'[{min(each):,.0f} .. {max(each):,.0f}]':<22}")
         if base.name in results:
             ratio = cpu / measure.median(results[base.name], "cpu_us")
-            line += f"{ratio:>12.3f}   {at_most(ratio, limit) if name == Ringside.name else ''}"
+            line += f"{ratio:>12.3f}   {at_most(ratio, limit) if limit and name == Ringside.name else ''}"
         print(line.rstrip())
 
 
 def echoes(title, kinds, limit, options, counts=False):
-    """`limit` is ringside's greatest ratio to the first of `kinds`."""
+    """`limit` is ringside's greatest ratio to the first of `kinds`. It doesn't apply in a crowded room, whose messages take turns."""
     for apart in LAYOUTS[options.rooms]:
         with contextlib.ExitStack() as ends:
             loads = [Load(kind(ends, options, counts), "echo", message=kind.message) for kind in kinds if kind in options.peers]
@@ -99,7 +99,7 @@ def echoes(title, kinds, limit, options, counts=False):
             for load in loads:
                 if counts and (counted := load.server.counted()) != load.total:
                     sys.exit(f"bench: {load.server.name} has echoed {load.total} messages, and its rooms have counted {counted}")
-        report(f"{title}, {in_rooms(options.clients, apart)}", results, options, functools.partial(cpu_table, kinds[0], limit))
+        report(f"{title}, {in_rooms(options.clients, apart)}", results, options, functools.partial(cpu_table, kinds[0], limit if apart else None))
 
 
 def broadcast(options):

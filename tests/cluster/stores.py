@@ -19,7 +19,7 @@ from due_alarms import slice_of  # noqa: E402
 ON_CITUS = os.environ.get("RINGSIDE_TEST_STORE") == "citus"
 # Those with slices.
 TABLES = ("ringside_state", "ringside_answers", "ringside_messages", "ringside_streams", "ringside_chunks", "ringside_sockets",
-          "ringside_items", "ringside_deleted_ranges", "ringside_steps", "ringside_enqueued")
+          "ringside_items", "ringside_deleted_ranges", "ringside_steps", "ringside_enqueued", "ringside_spill_lists")
 
 
 def drop_tables(server):

@@ -164,7 +164,8 @@ class Names(unittest.TestCase):
         catalog = set(re.findall(r"\bringside_[a-z_]+\b", (ROOT / "daemon/obs/catalog.cpp").read_text(encoding="utf-8")))
         catalog |= {"ringside_state", "ringside_answers", "ringside_messages", "ringside_streams", "ringside_chunks", "ringside_values",
                     "ringside_members", "ringside_sockets", "ringside_items", "ringside_deleted_ranges", "ringside_key_items",
-                    "ringside_steps", "ringside_enqueued", "ringside_enqueued_numbers", "ringside_send"}  # tables and other objects of the store
+                    "ringside_steps", "ringside_spill_lists",
+                    "ringside_enqueued", "ringside_enqueued_numbers", "ringside_send"}  # tables and other objects of the store
         catalog |= {"ringside_state_due", "ringside_state_next"}  # its indexes
         catalog |= {"ringside_key", "ringside_call_chain", "ringside_sender"}  # headers, as FastAPI names them
         catalog |= {"ringside_bin"}  # the file name of the wheel

@@ -177,12 +177,12 @@ class ItemsInMemory(ItemRules, unittest.TestCase):
 class Fakes(unittest.TestCase):
     def test_a_turn_has_a_limited_number_and_size_of_effects(self):
         turn = ringside.Turn("k")
-        for add, most, error in ((lambda: turn.send("b", "/"), 1000, "1000 jobs"), (lambda: turn.append("s", 1), 1000, "1000 stream appends"),
+        for add, most, error in ((lambda: turn.send("b", "/"), 10_000, "10000 jobs"), (lambda: turn.append("s", 1), 1000, "1000 stream appends"),
                                  (lambda: turn.emit("id", bytes(MIB)), 8, "in total")):
             for _ in range(most):
                 add()
             self.assertRaisesRegex(ValueError, error, add)
-        self.assertEqual(len(turn.effects), 2008)
+        self.assertEqual(len(turn.effects), 11_008)
 
     def test_a_step_cannot_change_the_turn_but_concurrent_code_can(self):
         turn = ringside.Turn("k", message_id="1")
@@ -530,6 +530,11 @@ class WithDaemon(ItemRules, SharedClusterTest):
     def test_changes_that_are_too_large_for_one_call_are_split(self):
         self.in_turn(put_all({"\1" * 1000 + str(number): 0 for number in range(4300)}))
         self.assertEqual(self.in_turn(lambda turn: turn.items.count()), 4300)
+
+    def test_one_turn_sends_10000_jobs(self):
+        self.in_turn(lambda turn: [turn.send("b", "/", number, delay="1h") for number in range(10_000)])
+        erased = self.host.get(f"/v1/state/{quote(self.key, safe='')}?erase=true", method="POST", timeout=WAIT_SECONDS)
+        self.assertEqual(erased.json(), {"messages": 10_000})
 
     def test_text_with_control_characters_is_still_text(self):
         changes = [{"put": "a", "text": "é\x1b"}, {"put": "b", "base64": "/w==", "type": "text/plain"}]

@@ -14,7 +14,7 @@ namespace {
 struct Options {
   std::uint64_t seed = 1, count = 0, seconds = 0, faults = 0;
   bool log = false, traces = false, goes_on = false, brief = false, speed = false, year = false,
-       sockets = false, items = false;
+       sockets = false, items = false, outboxes = false;
 };
 
 // Leaves out each fault without which the check still fails, and prints the run that remains.
@@ -74,10 +74,11 @@ bool run_seeds(const Options& options) {
   bool has_passed = true;
   std::uint64_t done = 0;
   for (std::uint64_t seed = options.seed; !is_over(done) && (has_passed || options.goes_on); ++seed) {
-    const Plan plan = options.year      ? draw_year(seed)
-                      : options.sockets ? draw_sockets(seed)
-                      : options.items   ? draw_items(seed)
-                                        : draw_plan(seed);
+    const Plan plan = options.year       ? draw_year(seed)
+                      : options.sockets  ? draw_sockets(seed)
+                      : options.items    ? draw_items(seed)
+                      : options.outboxes ? draw_long_outboxes(seed)
+                                         : draw_plan(seed);
     if (plan.faults.size() < options.faults) continue;
     ++done;
     const Outcome outcome = run_plan(plan, options.log);
@@ -125,6 +126,7 @@ int main(int argc, char** argv) try {
       "each seed runs only a daily job, through a year with restarts");
   add("sockets", po::bool_switch(&options.sockets), "each seed has only rooms with sockets as its work");
   add("items", po::bool_switch(&options.items), "each seed has items and steps besides its other work");
+  add("outboxes", po::bool_switch(&options.outboxes), "each seed has long outboxes besides its other work");
   add("speed", po::bool_switch(&options.speed), "only measure how much faster than real time a cluster runs");
   po::variables_map given;
   po::store(po::command_line_parser(argc, argv).options(flags).positional({}).run(), given);

@@ -28,11 +28,12 @@ constexpr std::array<const char*, Fault::kinds> fault_names = {"join",
                                                                "no store",
                                                                "renewal of the store"};
 constexpr std::array<const char*, kinds_of_work> work_names = {
-    "long turns", "few writes",    "queues",        "busy keys",       "odd turns",     "obstructed rows",
-    "rivals",     "little memory", "failing turns", "leaving clients", "state calls",   "calls among keys",
-    "repeats",    "alarms",        "messages",      "timed messages",  "streams",       "erasure",
-    "expiry",     "stay",          "learn",         "actors",          "moving shards", "jobs",
-    "poison",     "sockets",       "items",         "steps",           "backlog",       "enqueue"};
+    "long turns",   "few writes",    "queues",        "busy keys",       "odd turns",     "obstructed rows",
+    "rivals",       "little memory", "failing turns", "leaving clients", "state calls",   "calls among keys",
+    "repeats",      "alarms",        "messages",      "timed messages",  "streams",       "erasure",
+    "expiry",       "stay",          "learn",         "actors",          "moving shards", "jobs",
+    "poison",       "sockets",       "items",         "steps",           "backlog",       "enqueue",
+    "long outboxes"};
 
 template <class T>
 T one_of(Rng& rng, std::initializer_list<T> choices) {
@@ -228,6 +229,8 @@ Plan draw_plan(std::uint64_t seed) {
 
   plan.has_no_seeds = seed % 10 == 9;  // not drawn, so that it leaves the rest of the plan as it is
 
+  plan.work.set(static_cast<std::size_t>(Work::long_outboxes), Rng(seed).fork().fork().fork().chance(1, 6));
+
   // Long turns would take the app's slots too, so a backlog only comes with work that is quick.
   plan.work.reset(static_cast<std::size_t>(Work::backlog));
   if (Rng own = Rng(seed).fork().fork(); own.chance(1, 8)) {
@@ -273,6 +276,13 @@ Plan draw_items(std::uint64_t seed) {
   if (!features().contains(Work::items)) throw std::runtime_error("this build has no items");
   Plan plan = draw_plan(seed);
   set_later_features(plan, true);
+  return plan;
+}
+
+Plan draw_long_outboxes(std::uint64_t seed) {
+  Plan plan = draw_plan(seed);
+  plan.work.reset(static_cast<std::size_t>(Work::backlog));
+  plan.work.set(static_cast<std::size_t>(Work::long_outboxes));
   return plan;
 }
 

@@ -84,8 +84,9 @@ enum class Work : std::uint8_t {
   steps,
   backlog,  // of jobs, at apps with app.max_concurrency
   enqueue,  // jobs from the transactions of apps
+  long_outboxes,
 };
-inline constexpr std::size_t kinds_of_work = 30;
+inline constexpr std::size_t kinds_of_work = 31;
 
 struct Plan {
   static constexpr Time load_begins = 10s, load_ends = 50s;
@@ -111,6 +112,7 @@ struct Plan {
 [[nodiscard]] Plan draw_plan(std::uint64_t seed);
 [[nodiscard]] Plan draw_sockets(std::uint64_t seed);  // all kinds of faults in a small cluster
 [[nodiscard]] Plan draw_items(std::uint64_t seed);    // draw_plan(), but always with items, steps and enqueue
+[[nodiscard]] Plan draw_long_outboxes(std::uint64_t seed);  // draw_plan(), with those in place of any backlog
 [[nodiscard]] Plan draw_year(std::uint64_t seed);
 [[nodiscard]] std::string describe(const Fault&);
 [[nodiscard]] std::string describe(const Plan&);  // several lines

@@ -14,14 +14,15 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path += [str(ROOT / "scripts" / "lib"), str(ROOT)]
-from mutations import (BUILDS, HANDOVER_MUTATIONS, ITEM_MUTATIONS, MESSAGE_MUTATIONS, PLACEMENT_MUTATIONS,  # noqa: E402
+from mutations import (BUILDS, HANDOVER_MUTATIONS, ITEM_MUTATIONS, MESSAGE_MUTATIONS, OUTBOX_MUTATIONS, PLACEMENT_MUTATIONS,  # noqa: E402
                        QUEUE_MUTATIONS, SILENCE_MUTATIONS, SOCKET_MUTATIONS, STATE_MUTATIONS, build, copy_sources, run)
 from tests.monkey import planted as monkey  # noqa: E402
 
 FAULTS = [*STATE_MUTATIONS, *PLACEMENT_MUTATIONS, *MESSAGE_MUTATIONS, *HANDOVER_MUTATIONS, *SILENCE_MUTATIONS, *SOCKET_MUTATIONS]
-LATER_FAULTS = [*ITEM_MUTATIONS, *QUEUE_MUTATIONS]  # numbered after those of the random tester
+LATER_FAULTS = [*ITEM_MUTATIONS, *QUEUE_MUTATIONS, *OUTBOX_MUTATIONS]  # numbered after those of the random tester
 TITLES = [*(title for title, *_ in FAULTS), *monkey.FAULTS, *(title for title, *_ in LATER_FAULTS)]
-OPTIONS = {title: option for option, faults in (("--sockets", SOCKET_MUTATIONS), ("--items", ITEM_MUTATIONS)) for title, *_ in faults}
+OPTIONS = {title: option for option, faults in (("--sockets", SOCKET_MUTATIONS), ("--items", ITEM_MUTATIONS), ("--outboxes", OUTBOX_MUTATIONS))
+           for title, *_ in faults}
 BEYOND_REACH = {"a request that ends changes the table without the lock":
                 "a data race, and simulated threads switch only at locks; tests/monkey/planted.py finds it"}
 

@@ -20,6 +20,8 @@ inline constexpr std::string_view deadline_cause = "deadline_passed";  // a Mess
 inline constexpr std::string_view alarm_queue = "ringside:alarms", reminder_queue = "ringside:reminders";
 // An urgent event (EventProducer) moves to this queue while a request for its key is waiting for it.
 inline constexpr std::string_view awaited_queue = "ringside:awaited";
+// A key waits in this queue to take back some of the messages that it has spilled (spill.hpp).
+inline constexpr std::string_view refill_queue = "ringside:refills";
 
 // The queue of a message that names none: the first segment of its path, or "default" for the path /.
 [[nodiscard]] std::string default_queue(std::string_view target);
@@ -84,8 +86,12 @@ struct Message {
   bool has_sender = false;   // the message was sent by a turn of the outbox's key
   bool keeps_order = false;  // waits for earlier ordered messages with the same order_key()
   bool is_detached = false;  // one run of a schedule, which continues without it
-  Millis every{};            // the repeat interval; 0: none
-  WallTime due{};            // time of the next attempt; the epoch: the message is dead-lettered
+  // The message is resident, but earlier ones to its receiver may still be spilled (spill.hpp).
+  bool may_be_early = false;
+  // This process has made the message resident, so no other member can have tried to deliver it. Not stored.
+  bool was_spilled_here = false;
+  Millis every{};  // the repeat interval; 0: none
+  WallTime due{};  // time of the next attempt; the epoch: the message is dead-lettered
   std::int64_t failures = 0;
   WallTime failing_since{};  // moved forward by any time during which no attempt was possible
   std::string cause{};       // the reason for the last failure

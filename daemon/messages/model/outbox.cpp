@@ -3,7 +3,8 @@
 #include "daemon/messages/model/outbox.hpp"
 
 #include <algorithm>
-#include <boost/unordered/unordered_flat_set.hpp>
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <set>
 
 #include "daemon/base/text_hash.hpp"
 #include "daemon/messages/limits.hpp"
@@ -16,24 +17,57 @@ std::int64_t dead_number(keys::RepeatId id) {
 }
 
 OutboxPtr Outbox::seal(std::unique_ptr<Outbox> outbox) {
-  if (outbox->messages.empty() && outbox->dead == 0 && outbox->dead_changes.empty()) return nullptr;
-  outbox->bytes = 0;
-  for (const MessagePtr& message : outbox->messages) outbox->bytes += message->bytes();
+  if (outbox->undelivered() == 0 && outbox->dead_changes.empty() && outbox->spill_log.empty()) return nullptr;
+  if (std::exchange(outbox->is_index_stale_, false)) outbox->build_index();
   return outbox.release();
 }
 
-OutboxPtr Outbox::make(std::vector<MessagePtr> ascending, std::int64_t dead, keys::Version version) {
+void Outbox::build_index() {
+  struct Sequence {                     // the ordered messages with one order_key()
+    std::optional<std::uint32_t> last;  // its position in `messages`
+    const SpillList* list = nullptr;
+  };
+  boost::unordered_flat_map<std::string_view, Sequence, TextHash> sequences;
+  for (const SpillList& list : lists)
+    if (list.kind == SpillList::Kind::receiver) sequences[list.name].list = &list;
+  const auto is_first = [&](std::uint32_t index) {
+    const Message& message = *messages[index];
+    if (messages.size() == 1 && lists.empty()) return true;  // saves an allocation
+    Sequence& sequence = sequences[message.order_key()];
+    if (sequence.list != nullptr && message.number < sequence.list->totals.first_place)
+      ++ahead_of_list_[static_cast<std::size_t>(sequence.list - lists.data())];
+    const auto predecessor = std::exchange(sequence.last, index);
+    if (predecessor) successors_[*predecessor] = index;
+    return !predecessor && !may_have_spilled_before(message);
+  };
+
+  bytes = 0;
+  spillable_ = unspillable_ = {};
+  ready_.clear();
+  successors_.assign(messages.size(), 0);
+  ahead_of_list_.assign(lists.size(), 0);
+  for (std::uint32_t index = 0; index < messages.size(); ++index) {
+    const Message* const message = messages[index].get();
+    bytes += message->bytes();
+    if (message->options().event.empty()) (is_spillable(*message) ? spillable_ : unspillable_).add(*message);
+    if (!message->keeps_order || is_first(index)) ready_.push_back(index);
+  }
+}
+
+OutboxPtr Outbox::make(std::vector<MessagePtr> ascending, std::int64_t dead, keys::Version version,
+                       std::vector<SpillList> ascending_lists) {
   auto outbox = std::make_unique<Outbox>();
   outbox->messages = std::move(ascending);
   outbox->dead = dead;
-  outbox->last_dead_removal = version;
+  outbox->lists = std::move(ascending_lists);
+  outbox->last_dead_removal = outbox->last_spill_removal = version;
   return seal(std::move(outbox));
 }
 
 OutboxPtr Outbox::with(const OutboxPtr& before, std::span<const MessageChange> changes, WallTime now,
                        keys::Version version) {
   auto outbox = before ? std::make_unique<Outbox>(*before) : std::make_unique<Outbox>();
-  if (!before) outbox->last_dead_removal = version;
+  if (!before) outbox->last_dead_removal = outbox->last_spill_removal = version;
   for (const MessageChange& change : changes) outbox->apply(change, now, version);
   return seal(std::move(outbox));
 }
@@ -51,18 +85,46 @@ void Outbox::apply(const MessageChange& change, WallTime now, keys::Version vers
   if (change.dead_since) {
     if (record_dead_letter_change({change.id, nullptr, version}) && change.message)
       append(*change.message, now);
-  } else if (!change.id) {
-    add_or_replace_by_name(*change.message, now);
-  } else if (change.message) {
-    replace(*change.message, change.id, now, version);
-  } else {
-    std::erase_if(messages, [&](const MessagePtr& each) { return each->has_handle(change.id); });
+    return;
   }
+  if (!change.id) return add(*change.message, now, version);
+  if (!spill_log.empty()) unspill_if_new(change.id, version);
+  is_index_stale_ = true;
+  if (change.message) return replace(*change.message, change.id, now, version);
+  std::erase_if(messages, [&](const MessagePtr& each) { return each->has_handle(change.id); });
+}
+
+std::int64_t Outbox::undelivered() const {
+  std::int64_t count = std::ssize(messages) + dead;
+  for (const SpillList& list : lists) count += list.totals.messages;
+  return count;
 }
 
 std::size_t Outbox::cached_bytes() const {
   constexpr std::size_t message_overhead = 96;  // its pointers and allocations
-  return bytes + message_overhead * messages.size();
+  return bytes + message_overhead * messages.size() + spill_log.bytes() + sizeof(SpillList) * lists.size();
+}
+
+// No client waits for the commits of a draining backlog, so each can cover more deliveries.
+Duration Outbox::commit_interval(std::size_t queued) const {
+  const bool is_draining =
+      !delivered_.empty() && std::min(queued, messages.size()) >= limits::commit_siblings;
+  return is_draining ? limits::backlog_commit_period : Duration();
+}
+
+const MessagePtr* Outbox::successor_of(const Message& message) const {
+  const auto at = std::ranges::lower_bound(messages, message.number, {}, &Message::number);
+  const std::uint32_t next = successors_.at(static_cast<std::size_t>(at - messages.begin()));
+  return next == 0 ? nullptr : &messages[next];
+}
+
+MessagePtr Outbox::predecessor_of(const Message& message) const {
+  if (!message.keeps_order) return nullptr;
+  for (auto at = std::ranges::lower_bound(messages, message.number, {}, &Message::number);
+       at != messages.begin();)
+    if (const MessagePtr& each = *--at; each->keeps_order && each->order_key() == message.order_key())
+      return each;
+  return nullptr;
 }
 
 bool Outbox::was_delivered(keys::RepeatId id) const {
@@ -70,25 +132,50 @@ bool Outbox::was_delivered(keys::RepeatId id) const {
 }
 
 keys::PartPtr Outbox::trimmed(const keys::Parts&, keys::Version stored) const {
-  if (dead_changes.empty()) return this;
+  if (dead_changes.empty() && spill_log.empty()) return this;
   auto outbox = std::make_unique<Outbox>(*this);
+  outbox->spill_log = spill_log.after(stored);
   std::erase_if(outbox->dead_changes, [stored](const DeadChange& each) { return each.version <= stored; });
   return seal(std::move(outbox));
 }
 
 // Numbers are based on the clock, so that they can't collide with leftover messages if another program has
 // deleted the key's row.
-void Outbox::append(Message message, WallTime now) {
-  message.number =
+std::int64_t Outbox::next_number(WallTime now) const {
+  std::int64_t number =
       std::max(now.time_since_epoch().count() * 1000, messages.empty() ? 0 : messages.back()->number + 1);
-  messages.push_back(std::make_shared<const Message>(std::move(message)));
+  for (const SpillList& list : lists) number = std::max(number, list.totals.last_number + 1);
+  return number;
+}
+
+void Outbox::add(Message message, WallTime now, keys::Version version) {
+  if (!message.name.empty()) return add_or_replace_by_name(std::move(message), now);
+  if (!is_spillable(message)) return append(std::move(message), now);
+  message.number = next_number(now);
+  const auto kind = choose_list_kind(message);
+  auto added = std::make_shared<const Message>(std::move(message));
+  kind ? spill(added, *kind, 0, version) : insert(std::move(added));
+}
+
+// Events have an order of their own, in which no message is ever spilled.
+void Outbox::append(Message message, WallTime now) {
+  message.number = next_number(now);
+  message.may_be_early = message.keeps_order && message.options().event.empty() && !lists.empty();
+  insert(std::make_shared<const Message>(std::move(message)));
+}
+
+void Outbox::insert(MessagePtr message) {
+  is_index_stale_ = true;
+  if (is_spillable(*message)) spillable_.add(*message);
+  const auto at = std::ranges::upper_bound(messages, message->number, {}, &Message::number);
+  messages.insert(at, std::move(message));
 }
 
 // Declaring an existing schedule again only updates its request, and checks its stored time. If the schedule
 // has changed or that time is wrong, it starts afresh, but a run that is due or failing stays behind as a
 // message of its own.
 void Outbox::add_or_replace_by_name(Message message, WallTime now) {
-  if (message.name.empty()) return append(std::move(message), now);
+  is_index_stale_ = true;
   for (MessagePtr& former : messages) {
     if (!message.replaces(*former) || !message.repeats() || !former->repeats()) continue;
     // A run that is due may be in flight, and would run twice if its id changed.
@@ -116,6 +203,7 @@ void Outbox::replace(Message message, keys::RepeatId id, WallTime now, keys::Ver
   const auto at = std::ranges::find(messages, id, &Message::id);
   if (at == messages.end()) return;
   message.number = (*at)->number;
+  message.may_be_early = (*at)->may_be_early;
   if (!message.is_dead()) return void(*at = std::make_shared<const Message>(std::move(message)));
 
   if (auto next = message.next_repetition(now)) {
@@ -146,6 +234,19 @@ std::span<const MessagePtr> messages_of(const OutboxPtr& outbox) {
   return outbox ? outbox->messages : std::span<const MessagePtr>();
 }
 
+std::vector<MessagePtr> spilled_in_turn(const OutboxPtr& outbox) {
+  std::vector<MessagePtr> found;
+  if (!outbox) return found;
+  std::set<keys::RepeatId> taken_back;
+  outbox->spill_log.visit_backwards([&](const SpillLog::Entry& entry) {
+    if (entry.version != keys::Version()) return false;
+    if (entry.to == 0) taken_back.insert(entry.message->id);
+    if (!taken_back.contains(entry.message->id)) found.push_back(entry.message);
+    return true;
+  });
+  return found;
+}
+
 MessagePtr find_message(const OutboxPtr& outbox, keys::RepeatId id) {
   const auto found = std::ranges::find(messages_of(outbox), id, &Message::id);
   return found == messages_of(outbox).end() ? nullptr : *found;
@@ -163,39 +264,49 @@ bool has_message(const keys::StateSnapshot& snapshot, keys::RepeatId id) {
 }
 
 void for_each_ready(const OutboxPtr& outbox, const std::function<void(const MessagePtr&)>& visit) {
-  boost::unordered_flat_set<std::string_view, TextHash> order_keys;
-  const auto is_first = [&](const MessagePtr& message) {  // avoids an allocation for a single message
-    return outbox->messages.size() == 1 || order_keys.insert(message->order_key()).second;
-  };
-  for (const MessagePtr& message : messages_of(outbox))
-    if (!message->keeps_order || is_first(message)) visit(message);
+  if (!outbox) return;
+  for (const std::uint32_t index : outbox->ready_) visit(outbox->messages[index]);
 }
 
 WallTime next_due(const OutboxPtr& outbox) {
   if (!outbox || outbox->undelivered() == 0) return {};
   WallTime first = WallTime::max();
-  for_each_ready(outbox,
-                 [&first](const MessagePtr& message) { first = std::min(first, message->due_since()); });
+  for (const std::uint32_t index : outbox->ready_)
+    first = std::min(first, outbox->messages[index]->due_since());
+  for (std::size_t index = 0; index < outbox->lists.size(); ++index)
+    if (outbox->ahead_of_list_[index] == 0) first = std::min(first, outbox->lists[index].totals.due);
   return first;
 }
 
-bool has_room(const OutboxPtr& outbox, std::span<const MessageChange> changes, std::size_t factor) {
-  std::size_t bytes = outbox ? outbox->bytes : 0;
-  for (const MessageChange& change : changes) bytes += change.message ? change.message->bytes() : 0;
-  if (messages_of(outbox).size() + changes.size() <= limits::outbox_messages && bytes <= limits::outbox_bytes)
-    return true;  // the changes fit even if they replace no message
-  // Events don't count. Otherwise a burst of them could fill the outbox and leave their handlers unable to
-  // send anything.
-  const auto count_and_bytes_of = [](const OutboxPtr& of) {
-    std::pair<std::size_t, std::size_t> use;
-    for (const MessagePtr& message : messages_of(of))
-      if (message->options().event.empty()) use = {use.first + 1, use.second + message->bytes()};
+// Events don't count. Otherwise a burst of them could fill the outbox and leave their handlers unable to send
+// anything.
+Room room_for(const OutboxPtr& outbox, std::span<const MessageChange> changes, std::size_t most_bytes,
+              std::size_t factor) {
+  struct Use {
+    Outbox::Usage in_memory;
+    std::size_t bytes = 0;
+  };
+  const auto use_of = [](const OutboxPtr& of) {
+    if (!of) return Use();
+    Use use{of->unspillable_, of->unspillable_.bytes + of->spillable_.bytes};
+    for (const SpillList& list : of->lists) use.bytes += static_cast<std::size_t>(list.totals.bytes);
     return use;
   };
-  const auto before = count_and_bytes_of(outbox),
-             after = count_and_bytes_of(Outbox::with(outbox, changes, {}));
-  return after.first <= std::max(before.first, factor * limits::outbox_messages) &&
-         after.second <= std::max(before.second, factor * limits::outbox_bytes);
+  const Use before = use_of(outbox);
+  const auto room_with = [&](const Use& after) {
+    if (after.in_memory.count > std::max(before.in_memory.count, factor * limits::outbox_messages) ||
+        after.in_memory.bytes > std::max(before.in_memory.bytes, factor * limits::outbox_bytes))
+      return Room::lacks_memory;
+    return after.bytes > std::max(before.bytes, factor * most_bytes) ? Room::lacks_store : Room::enough;
+  };
+  Use at_most = before;  // if the changes replace no message
+  for (const MessageChange& change : changes) {
+    if (!change.message) continue;
+    at_most.bytes += change.message->bytes();
+    if (!is_spillable(*change.message)) at_most.in_memory.add(*change.message);
+  }
+  return room_with(at_most) == Room::enough ? Room::enough
+                                            : room_with(use_of(Outbox::with(outbox, changes, {})));
 }
 
 bool can_remove_all(const OutboxPtr& outbox, std::span<const MessageChange> changes) {
@@ -206,9 +317,11 @@ bool can_remove_all(const OutboxPtr& outbox, std::span<const MessageChange> chan
       return message && message->has_handle(change.id);
     };
     return change.message || std::ranges::any_of(messages_of(outbox), is_removed_message) ||
-           std::ranges::any_of(changes, [&](const MessageChange& each) {
-             return (!each.id || each.dead_since) && is_removed_message(each.message);
-           });
+           std::ranges::any_of(changes,
+                               [&](const MessageChange& each) {
+                                 return (!each.id || each.dead_since) && is_removed_message(each.message);
+                               }) ||
+           std::ranges::any_of(spilled_in_turn(outbox), is_removed_message);
   });
 }
 

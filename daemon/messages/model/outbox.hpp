@@ -1,8 +1,8 @@
 // The messages that are stored under one key (decisions/0093, 0114). Pure.
 //
 // The outbox is part of the key's row (everything that is stored for the key), so it is stored in the same
-// write as the key's value and is protected by the row's version. Dead letters are only kept in the store.
-// The outbox just counts them.
+// write as the key's value and is protected by the row's version. Dead letters are only kept in the store,
+// and so is most of a long backlog (spill.hpp). The outbox just counts them.
 #pragma once
 
 #include <boost/smart_ptr/intrusive_ref_counter.hpp>
@@ -10,7 +10,7 @@
 #include <span>
 
 #include "daemon/keys/access.hpp"
-#include "daemon/messages/model/message.hpp"
+#include "daemon/messages/model/spill.hpp"
 
 namespace ringside::messages {
 
@@ -35,6 +35,13 @@ struct MessageChange {
   std::optional<keys::Version> dead_since{};
 };
 
+// Which of an outbox's limits some changes would exceed.
+enum class Room : std::uint8_t {
+  enough,
+  lacks_memory,  // limits::outbox_messages or limits::outbox_bytes, for messages that can't be spilled
+  lacks_store,   // state.outbox_max
+};
+
 class Outbox;
 using OutboxPtr = boost::intrusive_ptr<const Outbox>;  // null stands for an empty outbox
 
@@ -46,9 +53,26 @@ class Outbox final : public keys::Part {
     keys::Version version;  // the first version of the row that includes this change
   };
 
-  // In make() and with(), `version` is the version of the row that will contain the resulting outbox.
+  struct Usage {
+    std::size_t count = 0, bytes = 0;
+
+    void add(const Message& message) {
+      ++count;
+      bytes += message.bytes();
+    }
+  };
+  struct NextRefill {
+    WallTime at = WallTime::max();  // when `page` should be read; max: no list has room
+    WantedPage page{};
+    bool is_held_back = false;  // a queue has no room for its spilled messages
+  };
+
+  // In these functions, `version` is the version of the row that will contain the resulting outbox.
   [[nodiscard]] static OutboxPtr make(std::vector<MessagePtr> ascending, std::int64_t dead = 0,
-                                      keys::Version version = {});
+                                      keys::Version version = {},
+                                      std::vector<SpillList> ascending_lists = {});
+  // Requires is_current().
+  [[nodiscard]] static OutboxPtr refilled(const OutboxPtr&, const Refill&, WallTime now, keys::Version);
   [[nodiscard]] static OutboxPtr with(const OutboxPtr&, std::span<const MessageChange>, WallTime now,
                                       keys::Version version = {});
   // Removes a message that has been delivered, or replaces it with its next repetition. `stored` is the
@@ -57,29 +81,74 @@ class Outbox final : public keys::Part {
                                                 keys::Version stored);
 
   [[nodiscard]] std::size_t cached_bytes() const override;  // counts towards state.memory
-  // Drops the `dead_changes` that have been stored.
+  // Drops the `dead_changes` and the entries of `spill_log` that have been stored.
   [[nodiscard]] keys::PartPtr trimmed(const keys::Parts&, keys::Version stored) const override;
   // The number of messages that erasing the key would discard.
-  [[nodiscard]] std::int64_t undelivered() const override { return std::ssize(messages) + dead; }
+  [[nodiscard]] std::int64_t undelivered() const override;
+  [[nodiscard]] Duration commit_interval(std::size_t queued) const override;
   // For a message that the store still has: whether it is gone because it was delivered, rather than
   // cancelled.
   [[nodiscard]] bool was_delivered(keys::RepeatId) const;
+  // The next ordered message with the same order_key() as this resident one; null: none is resident.
+  [[nodiscard]] const MessagePtr* successor_of(const Message&) const;
+  // The last resident message that must be delivered before this one; null: none.
+  [[nodiscard]] MessagePtr predecessor_of(const Message&) const;
+  // Whether a spill list may have a message that must be delivered before this resident one.
+  [[nodiscard]] bool may_have_spilled_before(const Message&) const;
+  // Whether the resident messages that could have been spilled have reached limits::outbox_messages or outbox_bytes.
+  [[nodiscard]] bool is_full() const;
+  [[nodiscard]] NextRefill next_refill(const PausedPaths&, WallTime now) const;
 
-  std::vector<MessagePtr> messages;      // the live messages, sorted by Message::number
+  std::vector<MessagePtr> messages;      // the resident live messages, sorted by Message::number
   std::size_t bytes = 0;                 // memory used by `messages`
   std::int64_t dead = 0;                 // the number of dead letters
   std::vector<DeadChange> dead_changes;  // changes not stored yet; only the last one for each id
   keys::Version last_dead_removal{};     // no version after this one has removed a dead letter
+  std::vector<SpillList> lists;          // sorted by id; none is empty
+  SpillLog spill_log;
+  keys::Version last_spill_removal{};  // no version after this one has taken a message out of a list
 
  private:
-  // Computes `bytes` and makes the outbox immutable. Returns null if it is empty.
+  friend void for_each_ready(const OutboxPtr&, const std::function<void(const MessagePtr&)>&);
+  friend WallTime next_due(const OutboxPtr&);
+  friend Room room_for(const OutboxPtr&, std::span<const MessageChange>, std::size_t, std::size_t);
+
+  // Updates `bytes` and the index, and makes the outbox immutable. Returns null if it is empty.
   [[nodiscard]] static OutboxPtr seal(std::unique_ptr<Outbox>);
   void apply(const MessageChange&, WallTime now, keys::Version);
-  void append(Message, WallTime now);
+  void build_index();
+  [[nodiscard]] std::int64_t next_number(WallTime now) const;
+  void add(Message, WallTime now, keys::Version);  // spills the message if there are enough resident ones
+  void append(Message, WallTime now);              // makes it resident
+  void insert(MessagePtr);                         // likewise, for a message that has its number
   void add_or_replace_by_name(Message, WallTime now);
   void replace(Message, keys::RepeatId id, WallTime now, keys::Version);
   // Returns false if the change removes a dead letter that has already been removed.
   bool record_dead_letter_change(DeadChange);
+
+  // --- spill.cpp
+  [[nodiscard]] bool is_crowded() const;  // see limits::resident_messages
+  [[nodiscard]] bool has_list(SpillList::Kind) const;
+  [[nodiscard]] SpillList* find_list(SpillList::Kind, std::string_view name);
+  [[nodiscard]] SpillList* find_list(std::int64_t id);
+  [[nodiscard]] bool belongs_in_receiver_list(const Message&);
+  [[nodiscard]] bool has_enough_receivers(std::string_view queue) const;
+  [[nodiscard]] std::optional<SpillList::Kind> choose_list_kind(
+      const Message&);  // nullopt: it stays resident
+  void spill(const MessagePtr&, SpillList::Kind, std::int64_t from, keys::Version);
+  void leave_list(const SpilledMessage&, keys::Version);
+  void make_resident(const SpilledMessage&, bool is_out_of_turn, keys::Version);
+  void unspill_if_new(keys::RepeatId, keys::Version);
+  void take_page(const Refill&, WallTime now, keys::Version);
+  void drop_empty_lists();
+  [[nodiscard]] WantedPage page_of(const SpillList&) const;
+
+  // The index. It is only built again if the resident messages or the set of lists have changed.
+  bool is_index_stale_ = true;
+  std::vector<std::uint32_t> ready_;        // the positions in `messages` that for_each_ready() visits
+  std::vector<std::uint32_t> successors_;   // for each message: the position of its successor_of(), or 0
+  std::vector<std::size_t> ahead_of_list_;  // for a receiver's list: how many resident messages precede it
+  Usage spillable_, unspillable_;           // of `messages`. Events count towards neither
 
   // Delivered messages whose removal may not be stored yet, each with the row version that removes it.
   std::vector<std::pair<keys::RepeatId, keys::Version>> delivered_;
@@ -88,24 +157,29 @@ class Outbox final : public keys::Part {
 [[nodiscard]] inline OutboxPtr outbox_of(const keys::Parts& parts) {
   return parts.get<Outbox>();
 }
-// Returns the message or alarm of `key` that has this id, or nullopt if it no longer exists.
+// Returns the resident message or alarm of `key` that has this id, or nullopt if it no longer exists.
 [[nodiscard]] std::optional<Message> message_in(const keys::StateSnapshot&, std::string_view key,
                                                 keys::RepeatId);
 [[nodiscard]] bool has_message(const keys::StateSnapshot&, keys::RepeatId);
 
-[[nodiscard]] std::span<const MessagePtr> messages_of(const OutboxPtr&);
+[[nodiscard]] std::span<const MessagePtr> messages_of(const OutboxPtr&);  // the resident ones
+// The messages that an open turn has sent, and that its view of the outbox has spilled.
+[[nodiscard]] std::vector<MessagePtr> spilled_in_turn(const OutboxPtr&);
+// Whether none of the refill's messages can have left its list since they were read.
+[[nodiscard]] bool is_current(const OutboxPtr&, const Refill&);
 [[nodiscard]] MessagePtr find_message(const OutboxPtr&, keys::RepeatId);  // null: none
 // Visits the messages that don't have to wait for an earlier message (Message::keeps_order).
 void for_each_ready(const OutboxPtr&, const std::function<void(const MessagePtr&)>&);
-// The earliest Message::due_since() of the messages that for_each_ready() visits. Returns the epoch if the
-// outbox is empty, and WallTime::max() if it only has dead letters.
+// The earliest Message::due_since() of the messages that for_each_ready() visits, or could visit after a
+// refill. Returns the epoch if the outbox is empty, and WallTime::max() if it only has dead letters.
 [[nodiscard]] WallTime next_due(const OutboxPtr&);
-// False if the changes grow the outbox beyond `factor` times limits::outbox_messages or limits::outbox_bytes.
-[[nodiscard]] bool has_room(const OutboxPtr&, std::span<const MessageChange>, std::size_t factor = 1);
+// Whether the changes grow the outbox beyond `factor` times one of its limits. `most_bytes` is state.outbox_max.
+[[nodiscard]] Room room_for(const OutboxPtr&, std::span<const MessageChange>, std::size_t most_bytes,
+                            std::size_t factor = 1);
 // Whether every message that the changes remove is known to be in the outbox, or is added by the changes
 // themselves.
 [[nodiscard]] bool can_remove_all(const OutboxPtr&, std::span<const MessageChange>);
-// Returns the live messages of `some` that are missing from `others`, or are different there.
+// Returns the resident messages of `some` that are missing from `others`, or are different there.
 [[nodiscard]] std::vector<MessagePtr> only_in(const OutboxPtr& some, const OutboxPtr& others);
 
 }  // namespace ringside::messages

@@ -61,30 +61,64 @@ void OutboxTimer::stored(Now now) {
 
 // Once a queue has used up the outbox's limit, each of the others can still have one delivery in flight. The queues of
 // one group could take all of those places, so there are as many again for other groups.
-bool OutboxTimer::has_capacity_for(std::string_view receiver, std::string_view queue) const {
+bool OutboxTimer::has_capacity_in(std::string_view queue) const {
+  if (in_flight_.size() + parked_.size() < limits::outbox_in_flight) return true;
   const auto group_of = [](std::string_view name) {
     const std::size_t separator = name.find(queue_group_separator);
     return separator == name.npos ? name : name.substr(0, separator + 1);
   };
+  const std::string_view group = group_of(queue);
   std::size_t to_others = 0, of_queue = 0;
+  bool has_group = false;
   for (const MessagePtr& each : in_flight_) {
-    if (each->receiver == receiver) return false;
     if (each->receiver == key().name) continue;
     ++to_others;
     of_queue += each->queue == queue;
+    has_group = has_group || group_of(each->queue) == group;
   }
-  for (const MessagePtr& each : parked_) {
-    if (each->queue != queue) continue;
-    if (each->receiver == receiver) return false;
-    ++to_others;
-    ++of_queue;
+  const auto parked = static_cast<std::size_t>(std::ranges::count(parked_, queue, &Message::queue));
+  to_others += parked;
+  const std::size_t reserves = of_queue + parked > 0 ? 0 : has_group ? 1 : 2;
+  return to_others < limits::outbox_in_flight + reserves * limits::queue_reserve;
+}
+
+bool OutboxTimer::has_capacity_for(std::string_view receiver, std::string_view queue) const {
+  const auto blocks = [&](const MessagePtr& each) {
+    return each->receiver == receiver && each->queue == queue;
+  };
+  return (receiver == key().name ? own_unconfirmed_ < limits::receiver_unconfirmed
+                                 : has_capacity_in(queue)) &&
+         std::ranges::find(in_flight_, receiver, &Message::receiver) == in_flight_.end() &&
+         std::ranges::none_of(parked_, blocks);
+}
+
+// A key's own message leaves the outbox with its turn. So if it is both unconfirmed and still there, its commit was lost.
+const MessagePtr* OutboxTimer::skip_unconfirmed(const Outbox& outbox, const MessagePtr& ready) const {
+  const MessagePtr* next = &ready;
+  for (std::size_t skipped = 0; next != nullptr && skipped < limits::receiver_unconfirmed; ++skipped) {
+    const Message& message = **next;
+    const auto found = unconfirmed_.find(message.id);
+    if (found == unconfirmed_.end())
+      return skipped > 0 && outbox.may_have_spilled_before(message) ? nullptr : next;
+    if (!message.keeps_order || message.receiver == key().name || !found->second.may_be_followed)
+      return nullptr;
+    next = outbox.successor_of(message);
   }
-  if (to_others < limits::outbox_in_flight || receiver == key().name) return true;
-  if (of_queue > 0) return false;
-  const bool has_group = std::ranges::any_of(in_flight_, [&](const MessagePtr& each) {
-    return each->receiver != key().name && group_of(each->queue) == group_of(queue);
-  });
-  return to_others < limits::outbox_in_flight + (has_group ? 1 : 2) * limits::queue_reserve;
+  return nullptr;
+}
+
+std::vector<MessagePtr> OutboxTimer::in_flight() const {
+  std::vector<MessagePtr> all = in_flight_;
+  for (const auto& [id, each] : unconfirmed_) all.push_back(each.message);
+  return all;
+}
+
+bool OutboxTimer::has_own_delivery() const {
+  return own_unconfirmed_ > 0 || std::ranges::count(in_flight_, key().name, &Message::receiver) > 0;
+}
+
+std::size_t OutboxTimer::expected_changes() const {
+  return unconfirmed_.empty() ? 0 : messages_of(outbox_of(key().row.parts)).size();
 }
 
 bool OutboxTimer::is_awaited() const {
@@ -94,7 +128,7 @@ bool OutboxTimer::is_awaited() const {
 
 // A message isn't delivered until it is stored, because the change that sent it may still be dropped. The
 // same goes for a cancellation, so a cancelled message holds back the messages after it until the
-// cancellation is stored.
+// cancellation is stored, even if it was spilled.
 OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now,
                                                           std::optional<std::string_view> queue) const {
   const keys::Key& record = key();
@@ -108,6 +142,7 @@ OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now,
   };
   const std::vector<MessagePtr> changed = only_in(stored_outbox, outbox);
   const auto is_blocked = [&](const Message& message) {
+    if (stored_outbox && stored_outbox->may_have_spilled_before(message)) return true;
     return message.keeps_order && std::ranges::any_of(changed, [&](const MessagePtr& earlier) {
              return earlier->number < message.number && earlier->keeps_order &&
                     earlier->order_key() == message.order_key() && !outbox->was_delivered(earlier->id);
@@ -122,27 +157,42 @@ OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now,
       alarm != WallTime{} && is_wanted(alarm_queue) && has_capacity_for(record.name, alarm_queue))
     first.at = std::max(time_of(alarm_due(record.row)),
                         backoff_.alarm == alarm_id(alarm) ? backoff_.until : Instant::min());
-  for_each_ready(outbox, [&](const MessagePtr& message) {
-    if (paused->has(*message)) return void(first.has_paused = true);
+  std::optional<std::string_view> full_queue;  // saves checking the same queue for each receiver of a fan-out
+  for_each_ready(outbox, [&](const MessagePtr& ready) {
+    const MessagePtr* const next = skip_unconfirmed(*outbox, ready);
+    if (next == nullptr) return;
+    const MessagePtr& message = *next;
+    if (paused->has(*message)) return void(first.has_held_back = true);
     const bool is_urgent = message->due <= now.wall && context_.events.is_urgent(*message);
     const Instant at = is_urgent ? Instant::min() : time_of(message->due);
     // Otherwise a client who joins a room would wait for the close events of all other rooms.
     const std::string_view name =
         is_urgent && is_awaited() ? awaited_queue : std::string_view(message->queue);
     const bool is_of_other_queue = first.at != never && name != first.queue;
-    if ((at >= first.at && (first.has_other_queues || !is_of_other_queue)) || !is_wanted(name) ||
-        !has_capacity_for(message->receiver, message->queue) || is_blocked(*message) || !is_stored(*message))
+    if ((at >= first.at && (first.has_other_queues || !is_of_other_queue)) || !is_wanted(name)) return;
+    if (message->receiver != record.name &&
+        (message->queue == full_queue || !has_capacity_in(message->queue)))
+      return void(full_queue = message->queue);
+    if (!has_capacity_for(message->receiver, message->queue) || is_blocked(*message) || !is_stored(*message))
       return;
     first.has_other_queues = first.has_other_queues || is_of_other_queue;
     if (at < first.at) std::tie(first.at, first.message, first.queue) = std::tie(at, message, name);
   });
   if (first.message) first.flow = context_.events.flow_of(*first.message);
+  if (!outbox || !is_wanted(refill_queue)) return first;
+
+  const Outbox::NextRefill refill = outbox->next_refill(*paused, now.wall);
+  first.has_held_back = first.has_held_back || refill.is_held_back;
+  if (refill.at == WallTime::max()) return first;
+  first.has_other_queues = first.at != never;
+  if (const Instant at = time_of(refill.at); at < first.at)
+    first = {at, nullptr, refill_queue, {}, first.has_held_back, first.has_other_queues};
   return first;
 }
 
 // A message that is due more than limits::alarm_ahead from now usually needs no timer, because a later poll
 // of the store will find it. But a poll only sees each key's first message, so the timer is set anyway if a
-// delivery is running, has failed or is paused.
+// delivery is running, has failed or is held back.
 void OutboxTimer::set_for_next_message(Now now) {
   if (backoff_.alarm && backoff_.alarm != alarm_id(key().row.alarm)) backoff_ = {};
   const NextMessage first = choose_next_message(now);
@@ -150,7 +200,7 @@ void OutboxTimer::set_for_next_message(Now now) {
   if (queued() && (due > std::max(at(), now.steady) || !is_same_queue(next_queue_, first.queue))) cancel();
   has_other_queues_ = first.has_other_queues;
   if (due == never ||
-      (due > now.steady + limits::alarm_ahead && !is_busy() && !has_failed() && !first.has_paused))
+      (due > now.steady + limits::alarm_ahead && !is_busy() && !has_failed() && !first.has_held_back))
     return;
   set_no_later_than(due, first.queue);
   if (!first.flow.empty()) (next_queue_ += event_flow_separator) += first.flow;
@@ -189,7 +239,7 @@ void OutboxTimer::update_counts(bool is_kept) {
 }
 
 MessagePtr OutboxTimer::claim(std::string_view queue, Now now) {
-  RINGSIDE_ASSERT(key().known);
+  RINGSIDE_ASSERT(key().known && queue != refill_queue);
   stop_waiting_in(queue);
   const NextMessage first = choose_next_message(now, queue);
   MessagePtr message = first.at > now.steady ? nullptr : first.message;
@@ -219,14 +269,29 @@ bool OutboxTimer::unpark(const MessagePtr& message) {
   return has_capacity;
 }
 
+void OutboxTimer::handled(const MessagePtr& message, Now now) {
+  RINGSIDE_ASSERT(std::ranges::count(in_flight_, message) == 1 && !unconfirmed_.contains(message->id));
+  std::erase(in_flight_, message);
+  unconfirmed_.emplace(message->id, Unconfirmed{message});
+  own_unconfirmed_ += message->receiver == key().name;
+  key().known ? set_for_next_message(now) : set_no_later_than(now.steady, {});
+}
+
 void OutboxTimer::ended(const Due& due, DueEnd end, Now now) {
   const MessagePtr& message = due.message;
-  std::vector<MessagePtr>& claimed = due.is_parked ? parked_ : in_flight_;
-  RINGSIDE_ASSERT(!message || std::ranges::count(claimed, message) == 1);
-  if (message)
-    std::erase(claimed, message);
-  else
+  if (!message) {
     stop_waiting_in(due.queue);
+  } else if (due.is_unconfirmed) {
+    RINGSIDE_ASSERT(unconfirmed_.contains(message->id));
+    unconfirmed_.erase(message->id);
+    own_unconfirmed_ -= message->receiver == key().name;
+  } else {
+    std::vector<MessagePtr>& claimed = due.is_parked ? parked_ : in_flight_;
+    RINGSIDE_ASSERT(std::ranges::count(claimed, message) == 1);
+    std::erase(claimed, message);
+  }
+  if (const auto predecessor = unconfirmed_.find(due.after); predecessor != unconfirmed_.end())
+    predecessor->second.may_be_followed = end != DueEnd::postponed;
   if (end == DueEnd::elsewhere) {
     refused_by_.push_back(due.queue);
     if (refused_by_.size() >= limits::queue_refusals) return cancel();  // each try scans the whole outbox

@@ -7,6 +7,7 @@
 #include <any>
 #include <atomic>
 #include <functional>
+#include <map>
 #include <span>
 #include <string>
 #include <vector>
@@ -30,6 +31,9 @@ struct Due {
   bool is_first_for_receiver = false;       // see Destinations::take_first_place()
   // Whether it holds a permit of its limited queue, and whether its request has been let through to the receiver.
   bool has_permit = false, has_started = false;
+  // Whether the outbox has other messages that could start as soon as this one's turn ends, and whether it has ended.
+  bool has_others = false, is_unconfirmed = false;
+  keys::RepeatId after{};  // an unconfirmed message that the receiver must have handled first; zero: none
   std::uint32_t limits_version = 0;  // of the configuration under which it got the permit
   Millis pause{};  // with DueEnd::failed: the delay before the next attempt; 0: the usual backoff
 };
@@ -57,6 +61,9 @@ struct TimerContext {
 // message, and waits there for its turn. The scheduler then reads the row as a request would, and calls claim(). That
 // yields one message, after which the key joins the queue again behind the other keys. A key can wait in several queues
 // at once, so a backlog in one doesn't hide its messages in another.
+//
+// The next message to a receiver starts when the turn of the previous one ends, so that they can share a commit
+// (decisions/0131). That commit may still be lost, so the receiver checks the order again.
 class OutboxTimer final : public keys::Timer, public keys::Attachment {
  public:
   OutboxTimer(keys::TimerQueue& queue, keys::Key& key, TimerContext& context)
@@ -73,11 +80,17 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
   void park(const MessagePtr&, Now);
   // Puts the message in flight again. Returns false, and leaves it parked, if other deliveries have taken its place.
   [[nodiscard]] bool unpark(const MessagePtr&);
+  // Call when the turn of a message in flight has succeeded. It stays unconfirmed until ended().
+  void handled(const MessagePtr&, Now);
   void ended(const Due&, DueEnd, Now);  // ends a delivery, or ends a wait without calling claim()
 
   // Whether the key is waiting in a queue, or a delivery (the request that carries a message) is in progress.
-  [[nodiscard]] bool is_busy() const { return !waits_in_.empty() || !in_flight_.empty() || !parked_.empty(); }
-  [[nodiscard]] std::span<const MessagePtr> in_flight() const { return in_flight_; }
+  [[nodiscard]] bool is_busy() const {
+    return !waits_in_.empty() || !in_flight_.empty() || !parked_.empty() || !unconfirmed_.empty();
+  }
+  [[nodiscard]] std::vector<MessagePtr> in_flight() const;  // including the unconfirmed ones
+  [[nodiscard]] bool has_own_delivery() const;              // whether one of them is for the key itself
+  [[nodiscard]] std::size_t expected_changes() const override;
   [[nodiscard]] bool has_failed() const { return backoff_.failures > 0; }
 
   // The timer came due while the key's former owner was still using the key. It stays idle until resume().
@@ -94,11 +107,15 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
  private:
   struct NextMessage {
     Instant at = never;
-    MessagePtr message{};  // null: the alarm
+    MessagePtr message{};  // null: the alarm, or a refill
     std::string_view queue = alarm_queue;
-    std::string_view flow{};        // EventProducer::flow_of()
-    bool has_paused = false;        // a message was skipped because its path or queue is paused
+    std::string_view flow{};     // EventProducer::flow_of()
+    bool has_held_back = false;  // a due message was skipped because it is paused, or stays spilled for now
     bool has_other_queues = false;  // a message of another queue could also be sent, now or later
+  };
+  struct Unconfirmed {
+    MessagePtr message;
+    bool may_be_followed = true;  // false: the receiver has already turned its successor away
   };
   struct Backoff {
     keys::RepeatId alarm{};  // the alarm that is backing off; zero: all of the key's messages are
@@ -108,6 +125,9 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
 
   // Looks in this queue, or else in all those in which the key isn't waiting yet.
   [[nodiscard]] NextMessage choose_next_message(Now, std::optional<std::string_view> queue = {}) const;
+  // Returns the message that is next once those that are unconfirmed are passed over; null: none.
+  [[nodiscard]] const MessagePtr* skip_unconfirmed(const Outbox&, const MessagePtr& ready) const;
+  [[nodiscard]] bool has_capacity_in(std::string_view queue) const;  // for a message to another key
   [[nodiscard]] bool has_capacity_for(std::string_view receiver, std::string_view queue) const;
   [[nodiscard]] bool is_awaited() const;  // whether a request for the key is waiting for its events
   void stop_waiting_in(std::string_view queue);
@@ -123,7 +143,9 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
   // The queues that have ended with DueEnd::elsewhere. Asking them again before something has changed would be a busy loop.
   std::vector<std::string> refused_by_;
   std::vector<MessagePtr> in_flight_, parked_;
-  WallTime listed_due_{};  // the due time that a poll of the store has reported
+  std::map<keys::RepeatId, Unconfirmed> unconfirmed_;
+  std::size_t own_unconfirmed_ = 0;  // how many of those are for the key itself
+  WallTime listed_due_{};            // the due time that a poll of the store has reported
   Backoff backoff_;
 };
 

@@ -25,10 +25,10 @@ class AbortDelivery final : public keys::Action {
 // Removing a message is stale if it has since been delivered, cancelled or replaced, unless the request
 // itself has erased it. Sends from a read in a shared turn are stale if other requests have since filled the
 // outbox.
-bool is_stale(const keys::Draft& draft, std::span<const MessageChange> changes) {
+bool is_stale(const keys::Draft& draft, std::span<const MessageChange> changes, std::size_t most_bytes) {
   const keys::TurnQueue::Running& request = draft.commit->request;
   return !can_remove_all(outbox_of(request.has_erased() ? request.erased_parts : draft.before), changes) ||
-         (request.may_share && !has_room(outbox_of(draft.before), changes));
+         (request.may_share && room_for(outbox_of(draft.before), changes, most_bytes) != Room::enough);
 }
 
 // Removes the message or alarm that the committing request has delivered, if the key still has it.
@@ -48,7 +48,7 @@ bool Outboxes::apply(keys::Draft& draft) const {
   const auto changes = draft.operations.of<MessageChange>();
   keys::Commit* const commit = draft.commit;
   if (commit != nullptr && (!changes.empty() || commit->change.erases)) {
-    if (is_stale(draft, changes)) return false;
+    if (is_stale(draft, changes, most_bytes_)) return false;
     abort_cancelled_deliveries(draft, changes);
     // A change with the alarm's id updates the alarm's attempts.
     for (const MessageChange& each : changes)
@@ -59,6 +59,10 @@ bool Outboxes::apply(keys::Draft& draft) const {
       commit->call_result = {static_cast<std::int64_t>(id.high), static_cast<std::int64_t>(id.low)};
     }
   }
+  for (const Refill& refill : draft.operations.of<Refill>()) {
+    if (!is_current(outbox_of(draft.parts), refill)) return false;
+    draft.set(Outbox::refilled(outbox_of(draft.parts), refill, draft.now, draft.version));
+  }
   if (!changes.empty()) draft.set(Outbox::with(outbox_of(draft.parts), changes, draft.now, draft.version));
   if (commit != nullptr && commit->change.delivered) complete_delivery(draft, commit->change.delivered);
   return true;
@@ -66,6 +70,7 @@ bool Outboxes::apply(keys::Draft& draft) const {
 
 void Outboxes::abort_cancelled_deliveries(keys::Draft& draft, std::span<const MessageChange> changes) const {
   keys::Commit& commit = *draft.commit;
+  if (!commit.change.erases && std::ranges::none_of(changes, &MessageChange::aborts)) return;
   const std::string& key = commit.key.name;
   const auto abort = [&](const Message& message) {
     const std::string callers =
@@ -74,7 +79,7 @@ void Outboxes::abort_cancelled_deliveries(keys::Draft& draft, std::span<const Me
         abort_, Cancelled{message.id, message.receiver != key, callers, message.is_alarm() ? key : ""}));
   };
   const OutboxTimer* const timer = commit.key.attached<OutboxTimer>();
-  const auto in_flight = timer != nullptr ? timer->in_flight() : std::span<const MessagePtr>();
+  const auto in_flight = timer != nullptr ? timer->in_flight() : std::vector<MessagePtr>();
   if (commit.change.erases)
     for (const MessagePtr& sent : in_flight) abort(*sent);
 
@@ -99,9 +104,9 @@ std::string Outboxes::add_usage(keys::TurnUsage& used, const keys::Operations& o
     ++used.count;
     if (!each.id) used.bytes += each.message->bytes();
   }
-  if (used.count <= limits::turn_messages && used.bytes <= limits::outbox_bytes) return {};
+  if (used.count <= limits::turn_messages && used.bytes <= limits::turn_message_bytes) return {};
   return "send at most " + std::to_string(limits::turn_messages) + " messages with " +
-         print_size(limits::outbox_bytes) + " in total";
+         print_size(limits::turn_message_bytes) + " in total";
 }
 
 // --- timers
@@ -139,13 +144,20 @@ void Outboxes::listed(keys::Table& table, const keys::Alarm& alarm, Now now) {
              [&](OutboxTimer& timer) { timer.listed(alarm.due, alarm.label, now); });
 }
 
-MessagePtr Outboxes::claim(keys::Table& table, std::string_view name, std::string_view queue, Now now) {
-  MessagePtr message;
-  table.use(name, [&](keys::Key& key) {
-    with_timer(table, key, [&](OutboxTimer& timer) { message = timer.claim(queue, now); });
-    if (message && message->receiver == name) key.activity->queue.has_own_delivery = true;
+void Outboxes::claim(keys::Table& table, Due& due, Now now) {
+  table.use(due.key, [&](keys::Key& key) {
+    with_timer(table, key, [&](OutboxTimer& timer) { due.message = timer.claim(due.queue, now); });
+    if (!due.message) return;
+    if (due.message->receiver == due.key) key.activity->queue.has_own_delivery = true;
+    const OutboxPtr outbox = outbox_of(key.row.parts);
+    if (!outbox) return;
+    due.has_others = outbox->messages.size() > 1 || !outbox->lists.empty();
+    if (const MessagePtr predecessor = outbox->predecessor_of(*due.message)) due.after = predecessor->id;
   });
-  return message;
+}
+
+void Outboxes::handled(keys::Table& table, const Due& due, Now now) {
+  with_timer(table, table.record(due.key), [&](OutboxTimer& timer) { timer.handled(due.message, now); });
 }
 
 void Outboxes::park(keys::Table& table, const Due& due, Now now) {
@@ -165,7 +177,8 @@ void Outboxes::ended(keys::Table& table, const Due& due, DueEnd end, Now now) {
     return with_timer(table, table.record(due.key), end_timer);
   table.use(due.key, [&](keys::Key& key) {
     with_timer(table, key, end_timer);
-    key.activity->queue.has_own_delivery = false;
+    const OutboxTimer* const timer = key.attached<OutboxTimer>();
+    key.activity->queue.has_own_delivery = timer != nullptr && timer->has_own_delivery();
   });
 }
 

@@ -29,7 +29,7 @@ struct OwnRequest {
   std::string_view type{};              // Content-Type; empty: none
   std::array<http::Field, 3> fields{};  // extra headers; those with an empty value are omitted
   // Ringside-* headers that only a feature's stages read. Those with an empty value are omitted.
-  std::array<http::Field, 6> feature_fields{};
+  std::array<http::Field, 7> feature_fields{};
   // Set if the request is a delivery that `key` has stored: its id, its receiving and sending keys, and the
   // traceparent to link to. `sender` is empty unless a turn has sent it.
   std::string_view delivery{}, receiver{}, sender{}, link{};

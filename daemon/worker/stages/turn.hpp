@@ -50,6 +50,9 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   void go_first() {
     goes_first_ = true;
   }  // puts the request at the front of the key's queue, if it has to wait
+  // The function is called when the request's change has been applied, if its response then waits for the store. Call
+  // from on_start().
+  void set_commit_listener(std::function<void()> listener) { on_commit_ = std::move(listener); }
   // Gives up the turn without a commit.
   void release() {
     check_timer_.cancel();
@@ -79,6 +82,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     is_own_delivery_ = source.internal_request != nullptr && source.internal_request->is_own_delivery();
     make_condition_ = nullptr;
     goes_first_ = false;
+    on_commit_ = nullptr;
   }
 
   // Called before the request is sent to this node's app.
@@ -567,7 +571,10 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     const End end = turn_.committed(committed);
     switch (end) {
       case End::pass_on: transaction_.confirm(); break;
-      case End::wait: timing_.enter(obs::Step::commit); break;
+      case End::wait:
+        timing_.enter(obs::Step::commit);
+        if (change && on_commit_) on_commit_();
+        break;
       case End::run_again: run_again(); break;
       case End::fail:
         answer(committed == keys::Committed::caller_is_stale ? stale_caller_error()
@@ -633,6 +640,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   bool is_own_delivery_ = false;  // a delivery that the key has sent to itself
   bool is_handoff_ = false;       // served by a former owner that has yet to release the key
   std::function<std::shared_ptr<keys::Condition>()> make_condition_;
+  std::function<void()> on_commit_;
   keys::Turn turn_;
   keys::TransactionGuard transaction_{*context_.access_guards};
   keys::AccessGuard guard_{*context_.access_guards, *this};            // active unless turn_ is idle

@@ -60,7 +60,7 @@ type effectLimit struct {
 
 var socketLimit = &effectLimit{"socket message", 1 << 20, math.MaxInt, 8 << 20}
 var effectLimits = map[string]*effectLimit{
-	"send": {"job", 256 << 10, 1000, 8 << 20}, "append": {"stream append", 2 << 20, 1000, 8 << 20},
+	"send": {"job", 256 << 10, 10000, 32 << 20}, "append": {"stream append", 2 << 20, 1000, 8 << 20},
 	"broadcast": socketLimit, "socket": socketLimit,
 }
 

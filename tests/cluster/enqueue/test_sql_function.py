@@ -17,7 +17,8 @@ from postgres import PgBouncer
 
 pytestmark = pytest.mark.keyed
 not_on_citus = unittest.skipIf(ON_CITUS, "Citus is the store of this run")
-OUTBOX = 2000
+OUTBOX = 2000  # of named jobs
+NAMED, NAMED_AND_DELAYED = "jsonb_build_object('name', 'now' || n)", "jsonb_build_object('name', 'later' || n, 'delay', '1h')"
 
 
 def literal(text):
@@ -131,8 +132,8 @@ class Sending(Database, SharedMembersOnServer):
     def test_more_jobs_than_an_outbox_holds_wait_and_keep_their_order_while_other_keys_proceed(self):
         hold = Hold(self, after=lambda _: 200)
         key, other, count = self.key(self.a, hold), self.key(self.a), 850
-        self.sql(f"SELECT count(ringside_send('{key}', '/in', '0', '{{\"delay\": \"1h\"}}')) FROM generate_series(1, {OUTBOX - 300})")
-        self.sql(f"SELECT count(ringside_send('{key}', '/in', to_jsonb(n))) FROM generate_series(1, {count}) AS n")
+        self.sql(f"SELECT count(ringside_send('{key}', '/in', '0', {NAMED_AND_DELAYED})) FROM generate_series(1, {OUTBOX - 300}) AS n")
+        self.sql(f"SELECT count(ringside_send('{key}', '/in', to_jsonb(n), {NAMED})) FROM generate_series(1, {count}) AS n")
         self.wait(lambda: self.enqueued(key) == count - 300, "the outbox is full")
         self.sql(send(other, 1))
         self.wait_value(other, b"1")
@@ -331,7 +332,7 @@ class Sending(Database, SharedMembersOnServer):
 
     def test_erasure_deletes_the_jobs_that_have_yet_to_be_imported(self):
         key = self.key()
-        self.sql(f"SELECT count(ringside_send('{key}', '/in', '1', '{{\"delay\": \"1h\"}}')) FROM generate_series(1, {OUTBOX + 10})")
+        self.sql(f"SELECT count(ringside_send('{key}', '/in', '1', {NAMED_AND_DELAYED})) FROM generate_series(1, {OUTBOX + 10}) AS n")
         self.wait(lambda: self.enqueued(key) == 10, "the outbox is full")
         self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").status, 200)
         self.assertEqual((self.enqueued(key), self.listed(key)), (0, []))

@@ -36,8 +36,8 @@ class Effects(SharedMembers):
         self.assertEqual([self.apps.requests[receiver][0].headers[name] for name in ("baggage", "tracestate")], ["a=1", None])
 
     def test_a_turn_has_the_limit_of_its_calls(self):
-        answer = self.turn(self.key(), effects(*[{"send": "k"}] * 1001))
-        self.assertRegex(answer.json()["detail"], "effect 1001 .*outbox_full")
+        answer = self.turn(self.key(), lambda request: post_effects(request, delayed("k", 9998)) and effects(*[{"send": "k"}] * 3)(request))
+        self.assertRegex(answer.json()["detail"], "effect 3 .*outbox_full")
 
     def test_a_delivery_with_a_wrong_effect_fails(self):
         key = self.key(handler=effects({"cancel": "none"}))

@@ -1,4 +1,5 @@
 """A turn is one transaction: the calls with its Ringside-Call-Chain are committed with its response, or not at all."""
+import json
 import select
 import socket
 import threading
@@ -15,7 +16,7 @@ pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 LARGEST_MESSAGE = b"x" * 256 * 1024
 LARGE = bytes(range(250)) * 2000
 ACCEPTED, STORED, ABORTED, CHANGED = (202, None), (204, None), (409, "turn_aborted"), (409, "state_changed")
-TURN_MESSAGES = 1000
+TURN_MESSAGES = 10_000
 
 
 def late_calls(request, receiver):
@@ -104,6 +105,8 @@ class CoreOnServer(Core, SharedMembersOnServer):
 
 
 class Calls(Core, SharedMembers):
+    flags = ("--state-outbox-max", "8MiB")
+
     def test_later_calls_of_the_turn_see_earlier_ones(self):
         def handler(request):
             self.assertEqual(outcome(request.state("PUT", b"1", If_None_Match="*", Content_Type="text/x")), ACCEPTED)
@@ -380,8 +383,8 @@ class Calls(Core, SharedMembers):
 
     def test_the_messages_that_a_turn_replaces_count_for_its_limit_of_bytes(self):
         def handler(request):
-            statuses = [request.send(key, LARGEST_MESSAGE, Ringside_Name="n", Ringside_Delay="1h").status for _ in range(32)]
-            self.assertEqual(statuses, [202] * 31 + [429])
+            statuses = [request.send(key, LARGEST_MESSAGE, Ringside_Name="n", Ringside_Delay="1h").status for _ in range(128)]
+            self.assertEqual(statuses, [202] * 127 + [429])
 
         key = self.key()
         self.assertEqual((self.turn(key, handler).status, self.listed(key, "name")), (200, ["n"]))
@@ -408,13 +411,16 @@ class Calls(Core, SharedMembers):
         self.wait_value(receiver, b"credit")
         self.assertEqual(self.value(key), LARGE)
 
-    def test_a_turn_sends_at_most_a_thousand_messages(self):
+    def test_a_turn_sends_at_most_ten_thousand_messages(self):
         def handler(request):
-            at_once(lambda _: [self.sent(request.send(key, Ringside_Delay="1h")) for _ in range(TURN_MESSAGES // 4)], range(4))
+            most = json.dumps([{"send": key, "delay": "1h"}] * (TURN_MESSAGES - 100)).encode()
+            self.assertEqual(call(request.host, "POST", "/v1/effects", most, **request.chain).status, 202)
+            at_once(lambda _: [self.sent(request.send(key, Ringside_Delay="1h")) for _ in range(25)], range(4))
             self.assertEqual(outcome(request.send(key)), (429, "outbox_full"))
 
         key = self.key()
-        self.assertEqual((self.turn(key, handler).status, len(self.listed(key))), (200, TURN_MESSAGES))
+        self.assertEqual(self.turn(key, handler).status, 200)
+        self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").json(), {"messages": TURN_MESSAGES})
 
     def test_a_call_that_is_too_large_is_refused_and_the_turn_goes_on(self):
         def handler(request):

@@ -142,7 +142,8 @@ class InFile(Tools, SharedMembers):
         dead = self.sent(send(self.a, key, b"400", "/full"))
         self.wait_states(key, "dead")
         self.ringside("messages", "--pause", "/full")
-        self.turn(key, lambda _: (200, {"Ringside-Effects": json.dumps([{"send": key, "path": "/full"}] * 500)}))
+        in_memory = [{"send": key, "path": "/full", "name": str(number)} for number in range(500)]
+        self.turn(key, lambda _: (200, {"Ringside-Effects": json.dumps(in_memory)}))
         self.assertIn("their path is paused", self.ringside("messages", key, "--retry", dead, code=1))
         self.ringside("state", "rm", "--all", key)
         self.ringside("messages", "--resume", "/full")

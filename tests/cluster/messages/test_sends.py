@@ -144,6 +144,8 @@ class CoreOnServer(Core, SharedMembersOnServer):
 
 
 class Sends(Core, SharedMembers):
+    flags = ("--state-outbox-max", str(OUTBOX_BYTES))
+
     def test_a_delayed_message_is_not_early_and_holds_up_no_other(self):
         arrivals = {}
         key = self.key(handler=lambda request: arrivals.update({request.body: time.time()}))
@@ -223,15 +225,17 @@ class Sends(Core, SharedMembers):
 
     def test_a_full_outbox_takes_only_replacements_until_a_message_leaves(self):
         for body, most in ((b"", OUTBOX_MESSAGES), (b"x" * MESSAGE_BYTES, OUTBOX_BYTES // MESSAGE_BYTES - 1)):
+            name = {} if body else {"Ringside_Name": "n"}  # only named messages are limited in number
             key = self.key(self.a)
             self.sent(send(self.a, key, body, Ringside_Name="n", **LATER))
             for first in range(1, most, 100):
-                self.send_from(key, key, *[body] * min(100, most - first), **LATER)
-            self.assertEqual(outcome(send(self.b, key, body)), (429, "outbox_full"))
-            self.turn(key, lambda request: self.assertEqual(outcome(request.send("other", body)), (429, "outbox_full")))
+                self.turn(key, lambda request: [self.sent(request.send(f"to{number}", body, **name, **LATER))
+                                                for number in range(first, min(first + 100, most))] and 200)
+            self.assertEqual(outcome(send(self.b, key, body, **dict.fromkeys(name, "other"))), (429, "outbox_full"))
+            self.turn(key, lambda request: self.assertEqual(outcome(request.send("other", body, **name)), (429, "outbox_full")))
             self.sent(send(self.a, key, body, Ringside_Name="n", **LATER))
-            self.assertEqual(cancel(self.a, key, "n").status, 204)
-            self.sent(send(self.a, key, body, **LATER))
+            self.assertEqual(call(self.a, "DELETE", f"/v1/messages/{key}/n?receiver={key}").status, 204)
+            self.sent(send(self.a, key, body, **name, **LATER))
             self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").json(), {"messages": most})
 
     def test_a_full_outbox_empties_although_its_handler_sends(self):

@@ -187,7 +187,7 @@ class TurnQueues(Fairness):
 class FullOutboxes(Fairness):
     def setUp(self):
         super().setUp()
-        self.start("a", *PATIENT)
+        self.start("a", *PATIENT, "--state-outbox-max", "8MiB")
         self.room_key, self.archive = self.room(), self.key(self.a, self.blocked())
         self.effect = {"send": self.archive, "path": "/archive", "text": "r" * 5000}
 
@@ -228,7 +228,11 @@ class FullOutboxes(Fairness):
         self.check_waits(handler)
 
     def test_a_turn_that_can_never_fit_still_closes_its_socket(self):
-        client = self.connect(self.room(message=respond(*[{"send": "k"}] * 1001)))
+        def handler(request):
+            call(request.host, "POST", "/v1/effects", json.dumps([{"send": "k"}] * 10_000).encode(), **request.chain)
+            return respond({"send": "k"})(request)
+
+        client = self.connect(self.room(message=handler))
         client.send("too much")
         self.assert_closed(client, 1011)
         self.assertEqual(len(self.messages(client.key)), 1)

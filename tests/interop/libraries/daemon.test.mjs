@@ -153,6 +153,16 @@ test("a call is retried only when that is safe", () => newKey()(async (turn) => 
   }
 }));
 
+test("one turn sends 10,000 jobs in one call", async () => {
+  const inTurn = newKey();
+  const made = await inTurn((turn) => {
+    for (let i = 0; i < 10000; i++) turn.send("b", "/", i, {delay: "1h"});
+  });
+  assert.equal(made.length, 1);
+  const erased = await fetch(`${API}/v1/state/${inTurn.key}?erase=true`, {method: "POST"});
+  assert.deepEqual(await erased.json(), {messages: 10000});
+});
+
 test("a handler can catch a mistyped option, and the turn goes on", async () => {
   const inTurn = newKey(), jobs = async () => (await api(`/v1/messages?key=${inTurn.key}`)).messages.map(({name}) => name).sort();
   await inTurn(async (turn) => {

@@ -104,12 +104,12 @@ test("effects are accepted up to ringside's fixed limits", async () => {
     await add("x".repeat(limit - 2));
   }
   turn = new Turn("k");
-  for (const [add, most, error] of [[() => turn.send("b", "/"), 1000, /1000 jobs/], [() => turn.append("s", 1), 1000, /1000 stream appends/],
+  for (const [add, most, error] of [[() => turn.send("b", "/"), 10000, /10000 jobs/], [() => turn.append("s", 1), 1000, /1000 stream appends/],
                                     [() => turn.emit("id", Buffer.alloc(2 ** 20)), 8, /in total/]]) {
     for (let i = 0; i < most; i++) add();
     assert.throws(add, error);
   }
-  assert.equal(turn.effects.length, 2008);
+  assert.equal(turn.effects.length, 11008);
 });
 
 test("a step cannot change the turn, but concurrent code can", async () => {

@@ -414,7 +414,7 @@ namespace {
 // A base class, because it must outlive the timers in the node's tables.
 struct Alarms {
   messages::Outboxes outboxes{[] { return std::make_shared<const messages::PausedPaths>(); },
-                              [](const messages::Cancelled&) {}};
+                              [](const messages::Cancelled&) {}, limits::outbox_bytes};
 };
 
 struct Timers : Alarms, Node {

@@ -16,7 +16,8 @@ struct OutboxNode : Node {
   explicit OutboxNode(Settings settings = {}, std::size_t failing_max = limits::failing_timers)
       : Node(settings),
         outboxes([this] { return std::make_shared<const messages::PausedPaths>(paused); },
-                 [this](const messages::Cancelled& each) { cancelled.push_back(each); }, failing_max) {
+                 [this](const messages::Cancelled& each) { cancelled.push_back(each); }, limits::outbox_bytes,
+                 failing_max) {
     table.add_part_type(outboxes);
   }
 

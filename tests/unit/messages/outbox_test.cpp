@@ -183,17 +183,20 @@ TEST_CASE("a message is ready unless it is dead, or keeps order behind another o
   }
 }
 
-TEST_CASE("an outbox is limited in messages and bytes, and a replaced or dead message does not count") {
+TEST_CASE(
+    "an outbox is limited in named messages and in bytes, and a replaced or dead message does not count") {
   const auto fits = [](const OutboxPtr& outbox, const messages::Message& one) {
-    return messages::has_room(outbox, std::array{messages::MessageChange{.message = one}});
+    return messages::room_for(outbox, std::array{messages::MessageChange{.message = one}},
+                              limits::outbox_bytes) == messages::Room::enough;
   };
-  std::vector<messages::Message> all(limits::outbox_messages - 1, message('a'));
-  CHECK(fits(outbox_of(all), message('b')));
+  std::vector<messages::Message> all;
+  while (all.size() < limits::outbox_messages - 1) all.push_back(named('a', std::to_string(all.size())));
+  CHECK(fits(outbox_of(all), named('b', "other")));
   all.push_back(named('a', "rent"));
-  CHECK_FALSE(fits(outbox_of(all), message('b')));
+  CHECK(fits(outbox_of(all), message('b')));
   CHECK_FALSE(fits(outbox_of(all), named('b', "other")));
   CHECK(fits(outbox_of(all), named('b', "rent")));
-  CHECK(fits(with(outbox_of(all), {death_of(all.front())}), message('b')));
+  CHECK(fits(with(outbox_of(all), {death_of(all.front())}), named('b', "other")));
 
   const auto of_size = [](std::size_t bytes, const std::string& name) {
     messages::Message made = named('a', name);

@@ -49,7 +49,7 @@ struct Timers : OutboxNode {
     while (next_due() <= now.steady) {
       auto due = begin_check(time);
       if (!due) continue;
-      in_row(due->key, [&](AccessId) { due->message = outboxes.claim(table, due->key, due->queue, now); });
+      in_row(due->key, [&](AccessId) { outboxes.claim(table, *due, now); });
       if (!due->message) continue;
       in_flight[due->message->is_alarm() ? due->key : due->message->target] = *due;
       return due;
@@ -296,6 +296,34 @@ TEST_CASE("a key has a limited number of messages in flight, and other keys do n
   CHECK(node.in_flight.size() == limits::outbox_in_flight + 1);
   node.succeed("3x", 2ms);
   CHECK(node.fire_all(2ms) == many.back().message->target);
+}
+
+TEST_CASE("the next message to a receiver starts when the turn of the last one ends, and names it") {
+  Timers node;
+  const auto handle = [&node](const std::string& target) {
+    messages::Due& due = node.in_flight.at(target);
+    due.is_unconfirmed = true;
+    node.outboxes.handled(node.table, due, node.now);
+  };
+  node.send({node.message("a1"), node.message("a2"), node.message("a3")});
+  CHECK(node.fire_all(0s) == "a1");
+  handle("a1");
+  CHECK(node.fire_all(0s) == "a2");
+  CHECK(node.in_flight.at("a2").after == node.in_flight.at("a1").message->id);
+
+  SECTION("if the receiver turns it away, it waits for the confirmation") {
+    node.end("a2", messages::DueEnd::postponed, 0s);
+    CHECK(node.fire_all(0s).empty());
+    node.succeed("a1", 0s);
+    CHECK(node.fire_all(0s) == "a2");
+    CHECK_FALSE(node.in_flight.at("a2").after);
+  }
+  SECTION("if the first commit is lost, the first message is next again") {
+    handle("a2");
+    node.refuse("a1", false, 0s);
+    CHECK(node.fire_all(0s).empty());
+    CHECK(node.fire_all(1s) == "a1");
+  }
 }
 
 TEST_CASE("the timer of a key that another member serves stops, however many queues have messages") {

@@ -406,7 +406,7 @@ TEST_CASE("the paused paths are a set that all members see") {
 TEST_CASE("the messages of all servers are summed, and each warning lasts as long as its cause") {
   obs::StateMetrics metrics;
   keys::KeyService service({}, metrics, 1, 1);
-  messages::Node node(service, metrics, 0);
+  messages::Node node(service, metrics, config::Config());
   std::string warnings;
   keys::StoreHealth health(metrics, [&warnings](const keys::StoreHealth::Report& report) {
     warnings.clear();
@@ -449,10 +449,12 @@ TEST_CASE("a store gets the tables and indexes of messages, and is refused if it
   const test::SchemaChecks schema(
       {&messages::tables()},
       {"ringside_state_next", "ringside_state_sends", "ringside_messages", "ringside_messages_id",
-       "ringside_messages_failing", "ringside_messages_valid"});
+       "ringside_messages_failing", "ringside_messages_valid", "ringside_messages_list",
+       "ringside_messages_sequence", "ringside_spill_lists"});
   schema.check_empty_and_complete();
   schema.check_interrupted();
   schema.check_refused_without("ringside_messages");
+  schema.check_refused_without("ringside_spill_lists");
 }
 
 }  // namespace ringside::tables_test

@@ -10,7 +10,7 @@ const POST_BYTES = 24 * 2 ** 20; // of effects or item changes in one call
 // ringside's fixed limits, by the kind of effect.
 const SOCKET_LIMIT = {what: "socket message", eachBytes: 2 ** 20, turnCount: Infinity, turnBytes: 8 * 2 ** 20};
 const LIMITS = Object.entries({
-  send: {what: "job", eachBytes: 256 * 2 ** 10, turnCount: 1000, turnBytes: 8 * 2 ** 20},
+  send: {what: "job", eachBytes: 256 * 2 ** 10, turnCount: 10000, turnBytes: 32 * 2 ** 20},
   append: {what: "stream append", eachBytes: 2 * 2 ** 20, turnCount: 1000, turnBytes: 8 * 2 ** 20},
   broadcast: SOCKET_LIMIT, socket: SOCKET_LIMIT,
 });

@@ -29,7 +29,7 @@ class _Limit(NamedTuple):
 
 # ringside's fixed limits, by the kind of effect.
 _SOCKET_LIMIT = _Limit("socket message", 2 ** 20, math.inf, 8 * 2 ** 20)
-_LIMITS = {"send": _Limit("job", 256 * 2 ** 10, 1000, 8 * 2 ** 20), "append": _Limit("stream append", 2 * 2 ** 20, 1000, 8 * 2 ** 20),
+_LIMITS = {"send": _Limit("job", 256 * 2 ** 10, 10_000, 32 * 2 ** 20), "append": _Limit("stream append", 2 * 2 ** 20, 1000, 8 * 2 ** 20),
            "broadcast": _SOCKET_LIMIT, "socket": _SOCKET_LIMIT}
 _POST_BYTES = 24 * 2 ** 20  # of effects or item changes in one call
 Usage = dict[_Limit, tuple[int, int]]  # the number of a turn's effects, and the bytes of their data

@@ -29,6 +29,17 @@ func TestChangesThatAreTooLargeForOneCallAreSplit(t *testing.T) {
 	commit(t, keyOf(t), func(turn *Turn) { equal(t, result(turn.Items().Count(ringside.Range{})), 4300) })
 }
 
+func TestOneTurnSends10000JobsInOneCall(t *testing.T) {
+	calls := commit(t, keyOf(t), func(turn *Turn) {
+		for i := 0; i < 10_000; i++ {
+			turn.Send("b", "/", i, Options{"delay": "1h"})
+		}
+	})
+	equal(t, calls, "POST effects")
+	_, erased := ask("POST", "/v1/state/"+escape(keyOf(t))+"?erase=true", "")
+	equal(t, strings.TrimSpace(erased), `{"messages":10000}`)
+}
+
 func TestTextWithControlCharactersIsStillText(t *testing.T) {
 	ask("PUT", "/v1/items/"+escape(keyOf(t))+"/a", "é\x1b", "Content-Type", "text/plain")
 	commit(t, keyOf(t), func(turn *Turn) {
@@ -49,10 +60,10 @@ func TestEffectsAreAcceptedUpToTheFixedLimits(t *testing.T) {
 		must(add(strings.Repeat("x", limit-2)))
 	}
 	fails(t, turn.AppendLive("k", "s", strings.Repeat("x", 2<<20)), "the limit is")
-	for i := 1; i < 1000; i++ {
+	for i := 1; i < 10_000; i++ {
 		turn.Send("b", "/", nil)
 	}
-	fails(t, turn.TrySend("b", "/", nil), "1000 jobs")
+	fails(t, turn.TrySend("b", "/", nil), "10000 jobs")
 	for i := 1; i < 4; i++ {
 		turn.Append("s", strings.Repeat("x", 2<<20-2))
 	}

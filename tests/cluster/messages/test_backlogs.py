@@ -1,0 +1,182 @@
+"""Backlogs that are longer than an outbox keeps in memory, and ordered messages that share their commits."""
+import json
+import signal
+import threading
+
+import pytest
+
+from keyed import WAIT_SECONDS, state
+from senders import PATIENT, Hold, OwnMembers, SharedMembers, SharedMembersOnServer, call, cancel, outcome, retry, send
+from support import metric, wait_until
+
+pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
+RESIDENT, UNCONFIRMED = 128, 32  # for one receiver
+
+
+def post_effects(effects):
+    """Returns a handler that adds these effects to its turn."""
+    return lambda request: call(request.host, "POST", "/v1/effects", json.dumps(effects).encode(), **request.chain).status
+
+
+def numbers(receiver, count, first=0, **options):
+    return [{"send": receiver, "path": "/in", "text": str(number), **options} for number in range(first, first + count)]
+
+
+def count_in_order(request):
+    """The key's value is the number of the next message. Any other one is dead-lettered."""
+    expected = int(request.value or 0)
+    return (200, {"Ringside-State": expected + 1}) if int(request.body) == expected else 409
+
+
+class Steps:
+    def send_all(self, key, effects):
+        answer = self.turn(key, post_effects(effects))
+        self.assertEqual(answer.status, 202, answer.body)
+
+    def stored(self, key, condition="1 = 1"):
+        return int(self.sql(f"SELECT count(*) FROM ringside_messages WHERE key = '{key}' AND {condition}"))
+
+    def wait_count(self, receiver, count):
+        for step in range(100, count, 100):  # each wait has its own time limit
+            self.wait(lambda step=step: len(self.apps.requests[receiver]) >= step, f"{step} messages have arrived")
+        self.wait_value(receiver, str(count).encode())
+
+
+class Core(Steps):
+    """These cases run with a file and with PostgreSQL."""
+
+    def test_a_backlog_drains_in_order_while_it_grows(self):
+        for receiver_at in (None, self.a, self.b):
+            key = self.key(self.a, count_in_order)
+            receiver = self.key(receiver_at, count_in_order) if receiver_at else key
+            self.send_all(key, numbers(receiver, 300))
+            self.send_all(key, numbers(receiver, 1, 300, name="a named one stays in memory") + numbers(receiver, 99, 301))
+            self.wait_count(receiver, 400)
+            self.wait_states(key)
+            self.assertEqual(len(self.bodies(receiver)), 400)
+            self.assertEqual(self.sql(f"SELECT count(*) FROM ringside_spill_lists WHERE key = '{key}'"), "0")
+
+    def test_one_turn_sends_ten_thousand_messages_or_none(self):
+        key, effects = self.key(self.a), numbers("nobody", 10_000, delay="1h")
+        self.assertEqual(self.turn(key, lambda request: post_effects(effects)(request) and 500).status, 500)
+        self.assertEqual(self.stored(key), 0)
+        self.send_all(key, effects)
+        self.assertEqual(self.stored(key), 10_000)
+        self.assertLess(self.stored(key, "list = 0"), 100)
+        self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").json(), {"messages": 10_000})
+        self.assertEqual(self.stored(key), 0)
+
+    def test_a_spilled_message_can_be_shown_cancelled_and_run_now(self):
+        key, receiver = self.key(self.a), self.key()
+        self.send_all(key, numbers(receiver, RESIDENT, delay="1h"))
+        outside, inside, now = self.send_from(key, receiver, b"outside", b"inside", b"now", Ringside_Delay="1h")
+        self.assertEqual(self.stored(key, f"list > 0 AND id IN ('{outside}', '{inside}', '{now}')"), 3)
+        self.assertEqual(call(self.b, "GET", f"/v1/messages/{key}/{outside}").json()["id"], outside)
+        self.assertEqual([cancel(self.b, key, outside).status for _ in range(2)], [204, 404])
+
+        def cancel_two(request):
+            fresh = self.sent(request.send(receiver, Ringside_Delay="1h"))
+            return 200, {"Ringside-Effects": json.dumps([{"cancel": inside}, {"cancel": fresh}])}
+
+        self.assertEqual(self.turn(key, cancel_two).status, 200)
+        self.assertEqual(retry(self.a, key, now).status, 204)
+        self.wait_value(receiver, b"now")
+        self.wait(lambda: self.stored(key) == RESIDENT, "only the other messages are left")
+
+    def test_a_spilled_delayed_message_arrives_before_those_that_are_due_later(self):
+        key, receiver = self.key(self.a), self.key()
+        self.send_all(key, numbers(receiver, RESIDENT, delay="1h") + numbers(receiver, 1, 7000, delay="200ms"))
+        self.wait_value(receiver, b"7000")
+
+    def test_a_fan_out_that_hangs_holds_back_only_its_own_queue_and_receivers(self):
+        key, hold, other = self.key(self.a), Hold(self, after=lambda _: 200), self.key()
+        receivers = [self.key(handler=hold) for _ in range(300)]
+        self.send_all(key, [{"send": each, "path": "/export"} for each in receivers] +
+                      [{"send": each, "path": "/sign-in", "text": "code"} for each in (receivers[-1], other)])
+        self.wait_value(other, b"code")
+        self.assertEqual(self.apps.requests[receivers[-1]], [])
+        hold.release()
+        self.wait(lambda: self.stored(key) == 0, "all messages have been delivered")
+        self.assertEqual([request.path for request in self.apps.requests[receivers[-1]]], ["/export", "/sign-in"])
+
+    def test_a_bounded_run_of_ordered_messages_is_handled_before_the_first_is_stored(self):
+        for receiver_at in (None, self.b):
+            hold = Hold(self, after=count_in_order)
+            key = self.key(self.a, hold)
+            receiver = self.key(receiver_at, hold) if receiver_at else key
+            state(self.a, receiver, "PUT", b"0")  # so that it has a row to lock
+            self.send_all(key, numbers(receiver, 2 * UNCONFIRMED))
+            hold.arrived()
+            with self.locked(receiver):
+                hold.release()
+                self.wait(lambda hold=hold: len(hold.requests) >= UNCONFIRMED, "the next messages run")
+                self.assertEqual({int(request.body) for request in hold.requests}, set(range(UNCONFIRMED)))
+            self.wait_value(receiver, str(2 * UNCONFIRMED).encode())
+
+
+class Backlogs(Core, SharedMembers):
+    pass
+
+
+class BacklogsOnServer(Core, SharedMembersOnServer):
+    def test_messages_stay_in_order_if_their_shared_commit_is_rejected(self):
+        for receiver_at in (None, self.b):
+            hold = Hold(self, after=count_in_order)
+            key = self.key(self.a, hold)
+            receiver = self.key(receiver_at, hold) if receiver_at else key
+            self.send_all(key, numbers(receiver, 10))
+            hold.arrived()
+            self.sql(f"ALTER TABLE ringside_state ADD CONSTRAINT lose CHECK (key <> '{receiver}' OR value IS NULL) NOT VALID")
+            hold.release()
+            self.wait(lambda hold=hold: [request.body for request in list(hold.requests)].count(b"0") > 1, "the first message runs again")
+            self.sql("ALTER TABLE ringside_state DROP CONSTRAINT lose")
+            self.wait_value(receiver, b"10")
+            self.wait_states(key)
+
+
+class Restarts(Steps, OwnMembers):
+    def test_a_backlog_survives_a_rolling_restart(self):
+        def handler(request):
+            if int(request.body) % 300 == 150:
+                reached.release()
+                resume.acquire()
+            return count_in_order(request)
+
+        a, b = self.start("ab", *PATIENT, "--state-memory", "4MiB")
+        reached, resume, key = threading.Semaphore(0), threading.Semaphore(0), self.key(a, handler)
+        self.addCleanup(resume.release, 100)
+        self.send_all(key, numbers(key, 700))
+        for host in (a, b):
+            self.wait(lambda: reached.acquire(blocking=False), "the backlog is under way")
+            host.daemon.kill(signal.SIGTERM)
+            resume.release()
+            host.daemon.wait(WAIT_SECONDS)
+            host.start_daemon()
+            self.cluster.wait_ready(host, WAIT_SECONDS)
+            self.cluster.wait_agreed(WAIT_SECONDS)
+        self.wait_count(key, 700)
+        self.assertEqual(len(self.bodies(key)), 700)
+
+    @pytest.mark.nightly  # members count every ten seconds
+    def test_one_member_counts_a_large_backlog_for_all(self):
+        def wait_shown(count):
+            wait_until(lambda: [metric(host, "ringside_messages_due") for host in hosts] == [count] * 3, 90, f"all members show {count}")
+
+        hosts = self.start("abc", *PATIENT)
+        counting = next(host for host in hosts if host.name == self.a.owner("ringside:counts"))
+        key = self.key(counting, Hold(self))
+        self.send_all(key, numbers(key, 1500))
+        wait_shown(1500)
+        self.send_all(other := self.key(counting, Hold(self)), numbers(other, 500))
+        wait_shown(2000)
+        for each in (key, other):
+            call(self.a, "POST", f"/v1/state/{each}?erase=true")
+        wait_shown(0)
+
+    def test_the_size_of_a_backlog_has_a_limit(self):
+        self.start("a", "--state-outbox-max", "1MiB")
+        key = self.key()
+        self.send_all(key, numbers(key, 1000, delay="1h"))
+        answers = [send(self.a, key, b"x" * 256 * 1024, Ringside_Delay="1h") for _ in range(4)]
+        self.assertEqual([outcome(each) for each in answers], [(202, None)] * 2 + [(429, "outbox_full")] * 2)
+        self.assertIn("state.outbox_max", answers[-1].body.decode())

@@ -1,0 +1,262 @@
+// Outboxes that spill messages to the store, in both engines. The test plays the scheduler.
+#include <deque>
+#include <map>
+
+#include "daemon/messages/tables.hpp"
+#include "tests/unit/messages/failed_message.hpp"
+#include "tests/unit/store/place.hpp"
+
+namespace ringside::spill_test {
+namespace {
+
+using namespace std::chrono_literals;
+using namespace messages;
+
+// One key's outbox, as its owner has it in memory and in the store.
+struct Sender {
+  explicit Sender(const std::string& engine) : place(engine), store(test::open_store(place.where())) {}
+
+  OutboxPtr outbox() const { return outbox_of(row.parts); }
+  Message message(std::string receiver, std::string queue = "q", std::optional<Millis> delay = {}) {
+    return {.id = keys::delivery_id(now, "k", rng),
+            .receiver = std::move(receiver),
+            .target = "/",
+            .queue = std::move(queue),
+            .body = keys::Value::make(""),
+            .keeps_order = !delay,
+            .due = now + delay.value_or(0ms)};
+  }
+  void change(const std::vector<MessageChange>& changes) {
+    row.version = row.version.next(rng);
+    row.parts.set(Outbox::with(outbox(), changes, now, row.version));
+  }
+  void send(std::size_t count, const std::function<Message(std::size_t)>& make) {
+    std::vector<MessageChange> changes;
+    for (std::size_t i = 0; i < count; ++i) changes.push_back({.message = make(i)});
+    change(changes);
+  }
+  void flush() {
+    if (row.version == stored.version) return;
+    const keys::Write write{.key = "k", .row = row, .was = stored.version, .had = stored.parts};
+    REQUIRE(test::outcomes(store->write(std::array{write}, now)) == "s");
+    row.parts = row.parts.trimmed(row.parts, row.version);
+    stored = row;
+  }
+  void reload() {
+    flush();
+    row = stored = store->read(std::array{std::string_view("k")})->front();
+  }
+  std::optional<Refill> read_page() {
+    const auto next = outbox() ? outbox()->next_refill(paused, now) : Outbox::NextRefill();
+    if (next.at > now) return std::nullopt;
+    const auto page = read_spilled(*store, "k", next.page);
+    INFO((page ? "" : page.error().text));
+    REQUIRE(bool(page));
+    return *page;
+  }
+  bool apply(const Refill& refill) {
+    if (!is_current(outbox(), refill)) return false;
+    row.version = row.version.next(rng);
+    row.parts.set(Outbox::refilled(outbox(), refill, now, row.version));
+    return true;
+  }
+  void refill_all() {
+    for (int pages = 0;; ++pages) {
+      REQUIRE(pages < 1000);
+      flush();
+      const auto page = read_page();
+      if (!page) return;
+      REQUIRE(apply(*page));
+    }
+  }
+  std::vector<MessagePtr> ready(std::string_view queue = {}) const {
+    std::vector<MessagePtr> found;
+    for_each_ready(outbox(), [&](const MessagePtr& each) {
+      if (each->due <= now && (queue.empty() || each->queue == queue)) found.push_back(each);
+    });
+    return found;
+  }
+  std::int64_t rows_in(const std::string& table) {
+    std::int64_t count = -1;
+    const auto done = store->select("SELECT count(*) FROM " + table, {},
+                                    [&](const store::ResultRow& found) { count = found.number(0); });
+    REQUIRE(bool(done));
+    return count;
+  }
+
+  test::StorePlace place;
+  std::unique_ptr<store::Store> store;
+  Rng rng{1};
+  WallTime now = test::store_now;
+  keys::Row row, stored;
+  PausedPaths paused;
+};
+
+std::string numbered(std::size_t number) {
+  return "r" + std::to_string(number);
+}
+
+}  // namespace
+
+TEST_CASE("random sends, cancels and refills deliver each message once, in order and on time") {
+  Sender at(GENERATE(from_range(test::engines())));
+  at.rng = Rng(GENERATE(1u, 2u, 3u));
+  Rng& rng = at.rng;
+  std::map<keys::RepeatId, Message> waiting;
+  std::map<std::string, std::deque<keys::RepeatId>> order;  // by receiver
+  const auto forget = [&](keys::RepeatId id) {
+    REQUIRE(waiting.contains(id));
+    std::erase(order[waiting.at(id).receiver], id);
+    waiting.erase(id);
+  };
+  const auto deliver = [&](std::size_t most) {
+    auto ready = at.ready();
+    for (; most > 0 && !ready.empty(); --most) {
+      const MessagePtr message = ready[rng.below(ready.size())];
+      if (message->keeps_order) REQUIRE(order[message->receiver].front() == message->id);
+      forget(message->id);
+      at.change({{message->id}});
+      ready = at.ready();
+    }
+  };
+  const auto send = [&] {
+    const std::uint64_t shape = rng.below(4), receivers = shape == 0 ? 2 : 600;
+    const std::string queue = "q" + std::to_string(rng.below(3));
+    at.send(1 + rng.below(400), [&](std::size_t) {
+      Message made = at.message(numbered(rng.below(receivers)), queue,
+                                shape == 3 ? std::optional(Millis(rng.below(20'000))) : std::nullopt);
+      if (rng.chance(1, 200)) made.name = to_string(made.id);
+      if (made.keeps_order) order[made.receiver].push_back(made.id);
+      return waiting[made.id] = made;
+    });
+  };
+  const auto cancel = [&] {
+    const keys::RepeatId id = std::next(waiting.begin(), static_cast<long>(rng.below(waiting.size())))->first;
+    at.flush();
+    REQUIRE(at.apply(*find_spilled(*at.store, "k", {"-", {id}})));
+    REQUIRE(find_message(at.outbox(), id));
+    if (rng.chance(1, 2)) return;  // as if the turn had failed
+    at.change({{id}});
+    forget(id);
+  };
+
+  std::optional<Refill> page;  // other changes happen while it is being read
+  for (int step = 0; step < 300; ++step) {
+    switch (rng.below(16)) {
+      case 0: send(); break;
+      case 1: at.now += Millis(rng.below(1500)); break;
+      case 2: at.reload(); break;
+      case 3:
+        if (!waiting.empty()) cancel();
+        break;
+      case 4:
+      case 5: at.flush(); break;
+      case 6:
+      case 7: deliver(60); break;
+      default: page ? void(at.apply(*std::exchange(page, std::nullopt))) : void(page = at.read_page());
+    }
+    REQUIRE((at.outbox() ? at.outbox()->undelivered() : 0) == std::ssize(waiting));
+  }
+  at.flush();
+  CHECK(at.rows_in("ringside_messages") == std::ssize(waiting));
+  for (int rounds = 0; !waiting.empty(); ++rounds) {
+    REQUIRE(rounds < 500);
+    at.refill_all();
+    if (!at.ready().empty()) {
+      deliver(200);
+      continue;
+    }
+    for (const auto& [id, each] : waiting) REQUIRE((!each.keeps_order && each.due >= next_due(at.outbox())));
+    REQUIRE(next_due(at.outbox()) > at.now);
+    at.now += 1s;
+  }
+  at.flush();
+  CHECK((at.outbox() == nullptr && at.rows_in("ringside_messages") == 0 &&
+         at.rows_in("ringside_spill_lists") == 0));
+}
+
+TEST_CASE("a long outbox keeps only its head in memory, and counts the rest") {
+  Sender at(GENERATE(from_range(test::engines())));
+  const int shape = GENERATE(0, 1, 2);
+  at.send(3000, [&](std::size_t i) {
+    return shape == 2 ? at.message("r", "q", i < 1000 ? 0ms : 1h) : at.message(numbered(shape == 0 ? 0 : i));
+  });
+  at.reload();
+  const std::array resident{limits::resident_per_receiver, limits::resident_per_queue,
+                            limits::resident_delayed};
+  CHECK(at.outbox()->messages.size() == resident.at(static_cast<std::size_t>(shape)));
+  CHECK(at.outbox()->undelivered() == 3000);
+  const auto counts = count_messages(*at.store, ring::all_slices, at.now);
+  INFO((counts ? "" : counts.error().text));
+  REQUIRE(bool(counts));
+  CHECK(counts->due == (shape == 2 ? 1000 : 3000));
+}
+
+TEST_CASE("a spilled backlog hides neither another queue nor another receiver") {
+  Sender at(GENERATE(from_range(test::engines())));
+  at.send(1000, [&](std::size_t) { return at.message("hung", "export"); });
+  at.send(1, [&](std::size_t) { return at.message("healthy", "export"); });
+  CHECK(at.ready().size() == 2);
+
+  at.send(3000, [&](std::size_t i) { return at.message(numbered(i), "export"); });
+  at.send(2, [&](std::size_t i) { return at.message(i == 0 ? numbered(2999) : "new", "sign-in"); });
+  at.refill_all();
+  REQUIRE(at.ready("sign-in").size() == 1);  // the other has to wait for its receiver's export
+  CHECK(at.ready("sign-in").front()->receiver == "new");
+}
+
+TEST_CASE("failing messages don't stop the refills of their queue until they fill the outbox's memory") {
+  Sender at("file");
+  at.send(3000, [&](std::size_t i) { return at.message(numbered(i)); });
+  for (auto ready = at.ready(); !ready.empty(); ready = at.ready()) {
+    std::vector<MessageChange> failures;
+    for (const MessagePtr& each : ready)
+      failures.push_back({each->id, test::failing_until(*each, at.now + 1h)});
+    at.change(failures);
+    at.refill_all();
+  }
+  CHECK(at.outbox()->messages.size() >= limits::outbox_messages);
+  CHECK(at.outbox()->messages.size() <= limits::outbox_messages + limits::refill_min);
+  at.send(1, [&](std::size_t) { return at.message("new", "sign-in"); });
+  at.refill_all();
+  CHECK(at.ready("sign-in").size() == 1);
+}
+
+TEST_CASE("large messages and many queues keep an outbox's memory bounded") {
+  Sender at("file");
+  const keys::ValuePtr large = keys::Value::make(std::string(limits::message_bytes, 'x'));
+  at.send(40, [&](std::size_t) {
+    Message made = at.message("r");
+    made.body = large;
+    return made;
+  });
+  at.refill_all();
+  CHECK(at.outbox()->cached_bytes() < 2 * limits::resident_bytes);
+  at.send(5000, [&](std::size_t i) { return at.message(numbered(i), "tenant" + std::to_string(i)); });
+  CHECK(at.outbox()->lists.size() <= limits::spilled_queues + 2);
+}
+
+TEST_CASE("a turn can cancel a message that it has just spilled") {
+  Sender at("file");
+  at.send(limits::resident_per_receiver, [&](std::size_t) { return at.message("r"); });
+  const Message last = at.message("r");
+  const std::vector<MessageChange> changes{{.message = last}, {last.id}};
+  const OutboxPtr preview = Outbox::with(at.outbox(), std::span(changes).first(1), at.now);
+  REQUIRE(spilled_in_turn(preview).size() == 1);
+  CHECK(can_remove_all(preview, std::span(changes).last(1)));
+  at.change(changes);
+  at.flush();
+  CHECK((at.outbox()->lists.empty() && at.rows_in("ringside_messages") == limits::resident_per_receiver));
+}
+
+TEST_CASE("a list whose rows another program has deleted goes away") {
+  Sender at("file");
+  at.send(limits::resident_delayed + 5, [&](std::size_t) { return at.message("r", "q", 0ms); });
+  at.flush();
+  const std::string remove = "DELETE FROM ringside_messages WHERE list > 0";
+  REQUIRE(bool(at.store->modify(std::array{store::SqlCall{remove, {}}})));
+  at.refill_all();
+  CHECK(at.outbox()->undelivered() == limits::resident_delayed);
+}
+
+}  // namespace ringside::spill_test
