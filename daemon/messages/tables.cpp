@@ -67,7 +67,7 @@ const store::TableSchema list_table({
                 {"first_place", Type::number, store::Column::Update::always},
                 {"last_number", Type::number, store::Column::Update::always},
                 {"due", Type::number, store::Column::Update::always},
-                {"blocked", Type::number, store::Column::Update::always}},
+                {"blocked", Type::number, store::Column::Update::always}},  // Totals::blocked_before
     .primary_key = {"key", "slice", "list"},
     .is_updated_often = true,
 });
@@ -153,7 +153,7 @@ SpillList list_from_row(const store::ResultRow& row) {
           static_cast<SpillList::Kind>(row.number(3)),
           store::key_of(row.text(4)),
           {std::max<std::int64_t>(1, row.number(5)), row.number(6), row.number(7), row.number(8), row.time(9),
-           row.number(10) != 0}};
+           row.number(10)}};
 }
 
 // `list` is the one that the message is spilled to, if any.
@@ -204,10 +204,10 @@ void write_lists(const OutboxPtr& before, const OutboxPtr& after, store::PartRow
     if (former != nullptr &&
         std::tie(former->kind, former->name, former->totals) == std::tie(list.kind, list.name, list.totals))
       continue;
-    const auto& [messages, bytes, first_place, last_number, due, is_blocked] = list.totals;
+    const auto& [messages, bytes, first_place, last_number, due, blocked_before] = list.totals;
     rows.insert(list_table,
                 {list.id, static_cast<std::int64_t>(list.kind), rows.keep(store::key_text(list.name)),
-                 messages, bytes, first_place, last_number, store::millis(due), std::int64_t{is_blocked}});
+                 messages, bytes, first_place, last_number, store::millis(due), blocked_before});
   }
 }
 
@@ -371,12 +371,13 @@ store::Answer<Refill> read_spilled(store::Sql& db, std::string_view key, const W
   const auto add = [&](const store::ResultRow& row) {
     SpilledMessage spilled = spilled_from_row(row);
     spilled.is_blocked = wanted.others_first_place && !row.is_null(message_columns);
-    if (std::ssize(page.messages) < wanted.size)
+    if (std::ssize(page.messages) < wanted.size && spilled.message->number <= wanted.last_number)
       page.messages.push_back(std::move(spilled));
-    else
+    else if (!page.next)
       page.next = spilled.message;
   };
   auto done = read_version(db, key, page.since);
+  page.since = std::min(page.since, wanted.since);
   if (done && wanted.others_first_place)
     done =
         db.select(checked_page,

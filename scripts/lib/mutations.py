@@ -294,10 +294,18 @@ OUTBOX_MUTATIONS = [
     ("a refill ignores earlier messages in other queues", "../messages/model/spill.cpp", "if (each.is_blocked) blocked", "if (false) blocked"),
     ("a named message passes spilled ones", "../messages/model/spill.cpp", "if (!message.may_be_early) return false;", "if (true) return false;"),
     ("a refilled message stays in its list", "../messages/model/spill.cpp", "spill_log.add({spilled.message, spilled.list, 0, version});", ""),
-    ("a spill list ends with its first page", "../messages/model/spill.cpp", "page.next || has_grown ? std::max(totals.messages, known) : known", "known * 0"),
+    ("a spill list ends with its first page", "../messages/model/spill.cpp", "has_seen_all ? known : std::max(totals.messages, known)", "0"),
     ("a receiver assumes that it has handled the previous message", "response_ids.cpp",
      "return std::ranges::find(recent_receipts_, id) != recent_receipts_.end();", "return bool(id);"),
     ("a message never names its predecessor", "../messages/model/outbox.cpp", "if (!message.keeps_order) return nullptr;", "if (true) return nullptr;"),
+    ("a page counts as complete for messages that spilled while it was read", "../messages/tables.cpp",
+     "page.since = std::min(page.since, wanted.since);", ""),
+    ("a replacement doesn't wait for an unconfirmed message", "../messages/model/outbox_timer.cpp",
+     "if (std::ranges::count(unsettled_receivers, message.receiver) > 0) return true;", ""),
+    ("a blocked page hides the rest of its list", "../messages/model/spill.cpp",
+     "totals.blocked_before = first_unseen->number;", "totals.blocked_before = totals.last_number + 1;"),
+    ("blocked messages are never read again", "../messages/model/spill.cpp",
+     "if (list->kind == ListKind::queue) unblock_after(spilled.message->number);", ""),
 ]
 
 

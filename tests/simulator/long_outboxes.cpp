@@ -15,8 +15,10 @@ class LongOutboxWork final : public FeatureWork {
   void begin_load() override {
     if (!plan_.has(Work::long_outboxes)) return;
     for (const auto story :
-         {&LongOutboxWork::drain_backlog, &LongOutboxWork::fan_out, &LongOutboxWork::delay_many})
+         {&LongOutboxWork::drain_backlog, &LongOutboxWork::lose_commits, &LongOutboxWork::fan_out,
+          &LongOutboxWork::delay_many, &LongOutboxWork::delay_ever_less, &LongOutboxWork::replace_unconfirmed})
       begin_at(Plan::load_begins + between(rng_, 0s, 15s), story);
+    if (rng_.chance(1, 2)) begin_at(Plan::load_begins + between(rng_, 0s, 15s), &LongOutboxWork::pause_fan_out);
   }
 
   void meet(const Fault& fault) override {
@@ -29,40 +31,58 @@ class LongOutboxWork final : public FeatureWork {
   struct Send {
     std::string receiver, queue;
     bool is_named = false;
+    std::string shared_name{};  // if set, a later message may replace this one
   };
 
   void begin_at(Time at, void (LongOutboxWork::*story)(const std::string&)) {
     clients_.begin_at(at, 1, [this, story](Clients&, const std::string& key) { (this->*story)(key); });
   }
 
+  // A refill only finds a spilled row if its list exists, and doesn't begin after it.
+  void watch_spilled_rows(const std::string& key) {
+    static const std::string select =
+        "SELECT id, queue FROM (SELECT key, id, queue FROM ringside_messages AS spilled WHERE list > 0 AND NOT "
+        "EXISTS (SELECT 1 FROM ringside_spill_lists AS lists WHERE lists.key = spilled.key AND lists.list = "
+        "spilled.list AND lists.first_place <= spilled.place)) AS stranded";
+    clients_.start([this, key] {
+      for (int i = 0; i < 40; ++i, sleep(50ms))
+        if (const auto rows = cluster_.stored_pairs(select, key); !rows.empty())
+          return clients_.report("stranded_message", key, "no spill list leads to " + rows.begin()->first);
+    });
+  }
+
   // `loses_commits` means that the story will have the store reject some, so that their handlers run again.
-  void send_in_turn(const std::string& key, std::vector<Send> sends, bool loses_commits = false) {
+  // Returns whether the turn is known to be stored.
+  bool send_in_turn(const std::string& key, std::vector<Send> sends, bool loses_commits = false) {
     const auto add_effects = [this, sends = std::move(sends), loses_commits](Handler& handler) {
       for (const Send& each : sends) {
         const Script script{.takes = between(rng_, 0s, 2ms), .failing_runs = rng_.chance(1, 100) ? 1 : 0};
         Operation& message = history_.add({Operation::Kind::message, each.receiver, script, handler.run()});
-        message.promise = Operation::Promise::arrives;
+        if (each.shared_name.empty()) message.promise = Operation::Promise::arrives;
         message.may_fail = loses_commits;
         const std::string id = std::to_string(message.id);
+        const std::string name = each.is_named ? "n" + id : each.shared_name;
         handler.add_effect(R"({"send":")" + each.receiver + R"(","path":"/)" + each.queue + "/" + id +
-                           (each.is_named ? R"(","name":"n)" + id : "") + R"("})");
+                           (name.empty() ? "" : R"(","name":")" + name) + R"("})");
       }
       return true;
     };
-    clients_.route(history_.add({Operation::Kind::post, key, {.further_calls = add_effects}}));
+    const Call& turn = clients_.route(history_.add({Operation::Kind::post, key, {.further_calls = add_effects}}));
+    return turn.response.is_success();
   }
 
   // The backlog is for the key itself or for one other key, and keeps growing while it drains.
   void drain_backlog(const std::string& key) {
     const std::string receiver = rng_.chance(1, 2) ? key : key + "-to";
-    const bool loses_commits = rng_.chance(1, 2);
+    const bool is_obstructed = rng_.chance(1, 2);
+    watch_spilled_rows(key);
     for (const std::size_t count : {limits::resident_per_receiver + 40, std::size_t{40}, std::size_t{40}}) {
       std::vector<Send> sends(count, {receiver, "backlog"});
       sends[count - 1 - rng_.below(20)].is_named = true;
-      send_in_turn(key, std::move(sends), loses_commits);
+      send_in_turn(key, std::move(sends), is_obstructed);
       sleep(between(rng_, 0s, 100ms));
     }
-    for (int i = 0; loses_commits && i < 3; ++i) {
+    for (int i = 0; is_obstructed && i < 3; ++i) {
       cluster_.server().obstacles[receiver] = keys::Obstacle::locked;  // lets unconfirmed deliveries pile up
       sleep(between(rng_, 0s, 30ms));
       cluster_.server().obstacles[receiver] = keys::Obstacle::rejected;
@@ -72,16 +92,64 @@ class LongOutboxWork final : public FeatureWork {
     }
   }
 
+  // The store rejects single commits while a backlog drains. The message that is then on its way could be stored.
+  void lose_commits(const std::string& key) {
+    for (const std::string& receiver : {key + "-to", key}) {
+      send_in_turn(key, std::vector<Send>(60, {receiver, "backlog"}), true);
+      for (int i = 0; i < 2; ++i) {
+        cluster_.server().await_statement(receiver, 2s);
+        cluster_.server().await_statement(receiver, 2s);
+        cluster_.server().obstacles[receiver] = keys::Obstacle::rejected;
+        cluster_.server().await_statement(receiver, 100ms);
+        cluster_.server().obstacles.erase(receiver);
+        sleep(300ms);
+      }
+    }
+  }
+
+  // The first message stays unconfirmed while its receiver's row is locked, so it could still run after its replacement.
+  void replace_unconfirmed(const std::string& key) {
+    const std::string receiver = key + "-to";
+    const Send named{receiver, "replaced", false, "shared"};
+    const Time began = now();
+    cluster_.server().obstacles[receiver] = keys::Obstacle::locked;
+    for (int i = 0; i < 2; ++i, sleep(200ms)) send_in_turn(key, {named, {key + "-other", "replaced"}}, true);
+    const auto runs = std::ranges::count_if(
+        history_.runs, [&](const Run& run) { return history_.operation(run.operation).key == receiver && run.status == 200; });
+    if (runs > 1 && history_.is_calm({began, now()}))
+      clients_.report("message_overtaken", receiver, "a message has run before the one that it replaced was confirmed");
+    cluster_.server().obstacles.erase(receiver);
+  }
+
+  // More than a page of a second queue waits for a receiver of the paused one. The message after those must not wait.
+  void pause_fan_out(const std::string& key) {
+    const std::string queue = "paused-" + key, pause = "/v1/pauses?queue=" + queue;
+    const Time began = now();
+    clients_.call({key}, {"PUT", pause});
+    std::vector<Send> paused;
+    for (std::size_t number = 0; number <= limits::resident_per_queue; ++number)
+      paused.push_back({key + "-" + std::to_string(number), queue});
+    std::vector<Send> behind(limits::resident_per_queue + 5, {paused.back().receiver, "behind"});
+    behind.push_back({key + "-free", "behind"});
+    const bool is_sent = send_in_turn(key, std::move(paused)) && send_in_turn(key, std::move(behind));
+    sleep(5s);
+    if (is_sent && history_.is_calm({began, now()}) && cluster_.stored_value(key + "-free").empty())
+      clients_.report("starved", key, "a message waits for a paused queue that has nothing for its receiver");
+    clients_.insist({key}, {"DELETE", pause});
+  }
+
   // A second queue has messages for the last receivers of the first, which it must not reach sooner.
   void fan_out(const std::string& key) {
     const auto receiver = [&key](std::size_t number) { return key + "-" + std::to_string(number); };
     const std::size_t receivers = limits::resident_per_queue + 60;
     std::vector<Send> sends;
     for (std::size_t number = 0; number < receivers; ++number) sends.push_back({receiver(number), "wide"});
+    sends.push_back({receiver(receivers - 7), "second", true});
     for (const std::string queue : {"second", "wide", "second"})
       for (int i = 0; i < 8; ++i)
         sends.push_back({receiver(receivers - 1 - rng_.below(6)), queue, rng_.chance(1, 12)});
     send_in_turn(key, std::move(sends));
+    watch_spilled_rows(key);
     sleep(between(rng_, 0s, 100ms));
     send_in_turn(key, std::vector<Send>(4, {receiver(receivers - 1), "third"}));
   }
@@ -96,6 +164,20 @@ class LongOutboxWork final : public FeatureWork {
       if (!sent.response.is_success()) return;
       if (cancels) cancel(message, sent);
     }
+  }
+
+  // Each of the later messages starts a refill, and goes to the front of its list while the previous refill is under way.
+  void delay_ever_less(const std::string& key) {
+    const auto send = [this, key](Duration delay) {
+      clients_.send(history_.add({.kind = Operation::Kind::message, .key = key, .delay = delay}),
+                    {{"ringside-queue", "later"}});
+    };
+    for (std::size_t i = 0; i <= limits::resident_delayed; ++i) send(10s);
+    for (Millis delay = 900ms; delay > 0ms; delay -= 30ms) {
+      clients_.start([send, delay] { send(delay); });
+      sleep(between(rng_, 0s, 3 * plan_.store_latency));
+    }
+    watch_spilled_rows(key);
   }
 
   void cancel(Operation& message, const Call& sent) {

@@ -140,6 +140,7 @@ class Outbox final : public keys::Part {
   void make_resident(const SpilledMessage&, bool is_out_of_turn, keys::Version);
   void unspill_if_new(keys::RepeatId, keys::Version);
   void take_page(const Refill&, WallTime now, keys::Version);
+  void unblock_after(std::int64_t place);
   void drop_empty_lists();
   [[nodiscard]] WantedPage page_of(const SpillList&) const;
 

@@ -23,6 +23,12 @@ bool has_queue(const std::vector<std::string>& queues, std::string_view queue) {
   return std::ranges::any_of(queues, [queue](const std::string& each) { return is_same_queue(each, queue); });
 }
 
+bool is_resident(const OutboxPtr& outbox, const Message& message) {
+  const auto resident = messages_of(outbox);
+  const auto at = std::ranges::lower_bound(resident, message.number, {}, &Message::number);
+  return at != resident.end() && (*at)->id == message.id;
+}
+
 }  // namespace
 
 // Sets the timer to fire no later than `latest`. If it is already set for another queue, only the row can tell which of
@@ -129,6 +135,9 @@ bool OutboxTimer::is_awaited() const {
 // A message isn't delivered until it is stored, because the change that sent it may still be dropped. The
 // same goes for a cancellation, so a cancelled message holds back the messages after it until the
 // cancellation is stored, even if it was spilled.
+//
+// An unconfirmed message may run again at its receiver. If it has been replaced or cancelled, the next one can't name it
+// as its predecessor, and so has to wait for its end. A key's own message only runs while it is in the outbox.
 OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now,
                                                           std::optional<std::string_view> queue) const {
   const keys::Key& record = key();
@@ -141,17 +150,19 @@ OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now,
     return now.steady + std::clamp<Millis>(due - now.wall, -limits::timeout_max, limits::timeout_max);
   };
   const std::vector<MessagePtr> changed = only_in(stored_outbox, outbox);
+  std::vector<std::string_view> unsettled_receivers;
+  for (const auto& [id, each] : unconfirmed_)
+    if (each.message->receiver != record.name && !is_resident(outbox, *each.message))
+      unsettled_receivers.push_back(each.message->receiver);
   const auto is_blocked = [&](const Message& message) {
+    if (std::ranges::count(unsettled_receivers, message.receiver) > 0) return true;
     if (stored_outbox && stored_outbox->may_have_spilled_before(message)) return true;
     return message.keeps_order && std::ranges::any_of(changed, [&](const MessagePtr& earlier) {
              return earlier->number < message.number && earlier->keeps_order &&
                     earlier->order_key() == message.order_key() && !outbox->was_delivered(earlier->id);
            });
   };
-  const auto is_stored = [stored = messages_of(stored_outbox)](const Message& message) {
-    const auto at = std::ranges::lower_bound(stored, message.number, {}, &Message::number);
-    return at != stored.end() && (*at)->id == message.id;
-  };
+  const auto is_stored = [&](const Message& message) { return is_resident(stored_outbox, message); };
   NextMessage first;
   if (const WallTime alarm = record.row.alarm;
       alarm != WallTime{} && is_wanted(alarm_queue) && has_capacity_for(record.name, alarm_queue))

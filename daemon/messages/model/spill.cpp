@@ -121,7 +121,6 @@ void Outbox::spill(const MessagePtr& message, ListKind kind, std::int64_t from, 
   totals.due = std::min(totals.due, message->due);
   list->last_added = version;
   list->added_due = std::min(list->added_due, message->due);
-  totals.is_blocked = false;
   spill_log.add({message, from, list->id, version});
 }
 
@@ -143,8 +142,12 @@ void Outbox::leave_list(const SpilledMessage& spilled, keys::Version version) {
   --list->totals.messages;
   list->totals.bytes =
       std::max<std::int64_t>(0, list->totals.bytes - static_cast<std::int64_t>(spilled.message->bytes()));
-  if (list->kind == ListKind::queue)
-    for (SpillList& each : lists) each.totals.is_blocked = false;
+  if (list->kind == ListKind::queue) unblock_after(spilled.message->number);
+}
+
+// A message only blocks later ones, so the earlier ones needn't be read again when it has left its `queue` list.
+void Outbox::unblock_after(std::int64_t place) {
+  for (SpillList& each : lists) each.totals.blocked_before = std::min(each.totals.blocked_before, place);
 }
 
 void Outbox::make_resident(const SpilledMessage& spilled, bool is_out_of_turn, keys::Version version) {
@@ -174,27 +177,26 @@ void Outbox::drop_empty_lists() {
 }
 
 // Messages may have been added to the list since the page was read. In a `delayed` list they can belong anywhere, and
-// in the others they come after the page.
+// in the others they come after the page. A page of a `queue` list may have skipped blocked messages. Whatever blocks
+// those also blocks the later ones to the same receivers, so they keep their order.
 void Outbox::take_page(const Refill& page, WallTime now, keys::Version version) {
   const SpillList before = *find_list(page.list);
   boost::unordered_flat_set<std::string_view, TextHash> blocked_receivers;
-  MessagePtr first_left;
-  std::size_t taken = 0, left = 0;
+  MessagePtr first_left, first_unseen;  // `first_unseen` is where we stopped for lack of room, or because it isn't due
+  std::size_t left = 0;
   Usage added;
-  bool has_stopped = false;
   for (const SpilledMessage& each : page.messages) {
     const Message& message = *each.message;
     const bool has_minimum =
         added.count >= (is_full() && before.kind == ListKind::receiver ? 1 : limits::refill_min) ||
         added.bytes >= limits::resident_bytes / 2;
-    has_stopped = has_stopped || (has_minimum && is_crowded()) ||
-                  (before.kind == ListKind::delayed && message.due > now + limits::alarm_ahead);
+    const bool is_too_early = before.kind == ListKind::delayed && message.due > now + limits::alarm_ahead;
+    if (!first_unseen && (is_too_early || (has_minimum && is_crowded()))) first_unseen = each.message;
     if (each.is_blocked) blocked_receivers.insert(message.receiver);
-    if (has_stopped || blocked_receivers.contains(message.receiver)) {
+    if (first_unseen || blocked_receivers.contains(message.receiver)) {
       if (left++ == 0) first_left = each.message;
       continue;
     }
-    ++taken;
     if (before.kind == ListKind::queue && belongs_in_receiver_list(message)) {
       leave_list(each, version);
       spill(each.message, ListKind::receiver, each.list, version);
@@ -207,21 +209,32 @@ void Outbox::take_page(const Refill& page, WallTime now, keys::Version version) 
   SpillList& list = *find_list(page.list);
   SpillList::Totals& totals = list.totals;
   const bool has_grown = before.last_added > page.since;
+  const bool has_skipped = before.totals.blocked_before > before.totals.first_place;
   if (!first_left) first_left = page.next;
+  if (!first_unseen) first_unseen = page.next;
   if (before.kind == ListKind::delayed) {
     totals.due = std::min(first_left ? first_left->due : WallTime::max(),
                           has_grown ? before.added_due : WallTime::max());
     totals.first_place = totals.due.time_since_epoch().count();
-  } else if (first_left) {
+  } else if (first_left && !has_skipped) {
     std::tie(totals.first_place, totals.due) = std::tie(first_left->number, first_left->due);
-  } else if (!page.messages.empty()) {
+  } else if (!page.messages.empty() && !has_skipped) {
     totals.first_place = page.messages.back().message->number + 1;
     totals.due = page.messages.back().message->due;
   }
   // The store's rows count for more than our totals, in case another program has added or deleted some.
   const auto known = static_cast<std::int64_t>(left + (page.next ? 1 : 0));
-  totals.messages = page.next || has_grown ? std::max(totals.messages, known) : known;
-  totals.is_blocked = taken == 0 && !blocked_receivers.empty() && !has_grown;
+  const bool has_seen_all = !page.next && !has_grown && !has_skipped;
+  if (has_seen_all && totals.messages > known) unblock_after(0);
+  totals.messages = has_seen_all ? known : std::max(totals.messages, known);
+  if (!has_skipped && blocked_receivers.empty())
+    totals.blocked_before = 0;
+  else if (first_unseen)
+    totals.blocked_before = first_unseen->number;
+  else if (!has_grown)
+    totals.blocked_before = totals.last_number + 1;
+  else if (!page.messages.empty())
+    totals.blocked_before = page.messages.back().message->number + 1;
   list.added_due = WallTime::max();
   list.last_refill = last_spill_removal = version;
 }
@@ -264,7 +277,7 @@ Outbox::NextRefill Outbox::next_refill(const PausedPaths& paused, WallTime now) 
     if (list.kind == ListKind::receiver)
       return ahead_of_list_[index] <= (is_crowded() ? 0 : limits::resident_per_receiver / 2);
     const QueueLoad load = list.name.empty() ? of_all : loads[list.name];
-    return !list.totals.is_blocked && !paused.has_queue(list.name) && !(is_full() && load.stuck > 0) &&
+    return list.totals.blocked_before <= list.totals.last_number && !paused.has_queue(list.name) && !(is_full() && load.stuck > 0) &&
            load.working <= (is_crowded() ? limits::refill_min : limits::resident_per_queue) / 2;
   };
   const SpillList* chosen = nullptr;
@@ -290,9 +303,11 @@ WantedPage Outbox::page_of(const SpillList& list) const {
                     most = list.kind != ListKind::receiver ? limits::resident_per_queue
                            : is_crowded()                  ? limits::refill_min
                                                            : limits::resident_per_receiver;
-  WantedPage page{list.id, list.totals.first_place,
-                  static_cast<int>(std::clamp<std::size_t>(limits::resident_bytes / average_bytes, 1, most))};
+  WantedPage page{list.id, std::max(list.totals.first_place, list.totals.blocked_before),
+                  static_cast<int>(std::clamp<std::size_t>(limits::resident_bytes / average_bytes, 1, most)),
+                  std::max(list.last_added, last_spill_removal)};
   if (list.kind != ListKind::queue) return page;
+  page.last_number = list.totals.last_number;  // a later message may be blocked by a list that doesn't exist yet
   for (const SpillList& other : lists)
     if (other.kind == ListKind::queue && other.id != list.id)
       page.others_first_place =

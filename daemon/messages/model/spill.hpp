@@ -6,6 +6,8 @@
 // never spill again.
 #pragma once
 
+#include <limits>
+
 #include "daemon/messages/model/message.hpp"
 
 namespace ringside::messages {
@@ -33,7 +35,9 @@ struct SpillList {
     std::int64_t first_place = 0;  // no message has a lower place
     std::int64_t last_number = 0;  // no message has a higher Message::number
     WallTime due{};                // when the first message is due, or earlier
-    bool is_blocked = false;       // its first messages are all waiting for earlier ones in other lists
+    // Only for a `queue` list: each message before this place is waiting for an earlier one in another list, so the next
+    // page starts here.
+    std::int64_t blocked_before = 0;
 
     friend bool operator==(const Totals&, const Totals&) = default;
   };
@@ -59,10 +63,13 @@ struct SpilledMessage {
   bool is_blocked = false;
 };
 
-// Says which page to read from the store.
+// Says which page to read from the store. The outbox may change before the query runs, and these fields don't account
+// for the messages that it spills in the meantime.
 struct WantedPage {
   std::int64_t list = 0, first_place = 0;
   int size = 0;
+  keys::Version since{};  // the list was as described here at this version of the key's row
+  std::int64_t last_number = std::numeric_limits<std::int64_t>::max();  // the page ends before any higher one
   // If set, SpilledMessage::is_blocked is needed, and no other `queue` list has a place before this one.
   std::optional<std::int64_t> others_first_place{};
 };
@@ -73,7 +80,8 @@ struct Refill {
   std::int64_t list = 0;  // the list that `messages` are the first page of; 0: they were looked up by id
   std::vector<SpilledMessage> messages{};
   MessagePtr next{};      // the message after the page; null: the list ends here
-  keys::Version since{};  // the store had at least this version of the key's row when they were read
+  // The store had at least this version of the key's row when they were read. A page may lack what was spilled later.
+  keys::Version since{};
 };
 
 // The changes to spilled messages that the store hasn't confirmed yet, oldest first. Copies share full pages, because

@@ -326,6 +326,22 @@ TEST_CASE("the next message to a receiver starts when the turn of the last one e
   }
 }
 
+TEST_CASE("a message waits for an unconfirmed one that has been replaced or cancelled") {
+  Timers node;
+  const std::optional<Millis> due = GENERATE(std::optional<Millis>(), std::optional<Millis>(0ms));
+  messages::MessageChange first = node.message("a1", due), second = node.message("a2", due);
+  first.message->name = second.message->name = "n";
+  node.send({first});
+  REQUIRE(node.fire_all(0s) == "a1");
+  node.in_flight.at("a1").is_unconfirmed = true;
+  node.outboxes.handled(node.table, node.in_flight.at("a1"), node.now);
+  if (GENERATE(false, true)) node.send({{first.message->id}});
+  node.send({second, node.message("b1")});
+  CHECK(node.fire_all(0s) == "b1");
+  node.end("a1", messages::DueEnd::goes_on, 0s);
+  CHECK(node.fire_all(0s) == "a2");
+}
+
 TEST_CASE("the timer of a key that another member serves stops, however many queues have messages") {
   Timers node;
   node.send(

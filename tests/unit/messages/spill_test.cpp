@@ -46,10 +46,12 @@ struct Sender {
     flush();
     row = stored = store->read(std::array{std::string_view("k")})->front();
   }
-  std::optional<Refill> read_page() {
+  std::optional<WantedPage> wanted_page() const {
     const auto next = outbox() ? outbox()->next_refill(paused, now) : Outbox::NextRefill();
-    if (next.at > now) return std::nullopt;
-    const auto page = read_spilled(*store, "k", next.page);
+    return next.at > now ? std::nullopt : std::optional(next.page);
+  }
+  Refill read_page(const WantedPage& wanted) {
+    const auto page = read_spilled(*store, "k", wanted);
     INFO((page ? "" : page.error().text));
     REQUIRE(bool(page));
     return *page;
@@ -64,10 +66,15 @@ struct Sender {
     for (int pages = 0;; ++pages) {
       REQUIRE(pages < 1000);
       flush();
-      const auto page = read_page();
-      if (!page) return;
-      REQUIRE(apply(*page));
+      const auto wanted = wanted_page();
+      if (!wanted) return;
+      REQUIRE(apply(read_page(*wanted)));
     }
+  }
+  void remove(const std::vector<MessagePtr>& delivered) {
+    std::vector<MessageChange> changes;
+    for (const MessagePtr& each : delivered) changes.push_back({each->id});
+    change(changes);
   }
   std::vector<MessagePtr> ready(std::string_view queue = {}) const {
     std::vector<MessagePtr> found;
@@ -100,7 +107,7 @@ std::string numbered(std::size_t number) {
 
 TEST_CASE("random sends, cancels and refills deliver each message once, in order and on time") {
   Sender at(GENERATE(from_range(test::engines())));
-  at.rng = Rng(GENERATE(1u, 2u, 3u));
+  at.rng = Rng(GENERATE(1u, 2u, 3u, 4u, 5u));
   Rng& rng = at.rng;
   std::map<keys::RepeatId, Message> waiting;
   std::map<std::string, std::deque<keys::RepeatId>> order;  // by receiver
@@ -140,7 +147,17 @@ TEST_CASE("random sends, cancels and refills deliver each message once, in order
     forget(id);
   };
 
-  std::optional<Refill> page;  // other changes happen while it is being read
+  // Other changes happen between the three steps of a refill.
+  std::optional<WantedPage> wanted;
+  std::optional<Refill> page;
+  const auto continue_refill = [&] {
+    if (page)
+      at.apply(*std::exchange(page, std::nullopt));
+    else if (wanted)
+      page = at.read_page(*std::exchange(wanted, std::nullopt));
+    else
+      wanted = at.wanted_page();
+  };
   for (int step = 0; step < 300; ++step) {
     switch (rng.below(16)) {
       case 0: send(); break;
@@ -153,10 +170,14 @@ TEST_CASE("random sends, cancels and refills deliver each message once, in order
       case 5: at.flush(); break;
       case 6:
       case 7: deliver(60); break;
-      default: page ? void(at.apply(*std::exchange(page, std::nullopt))) : void(page = at.read_page());
+      case 8:
+        at.paused.patterns = {"queue:q" + std::to_string(rng.below(4))};
+        break;
+      default: continue_refill();
     }
     REQUIRE((at.outbox() ? at.outbox()->undelivered() : 0) == std::ssize(waiting));
   }
+  at.paused = {};
   at.flush();
   CHECK(at.rows_in("ringside_messages") == std::ssize(waiting));
   for (int rounds = 0; !waiting.empty(); ++rounds) {
@@ -203,6 +224,69 @@ TEST_CASE("a spilled backlog hides neither another queue nor another receiver") 
   at.refill_all();
   REQUIRE(at.ready("sign-in").size() == 1);  // the other has to wait for its receiver's export
   CHECK(at.ready("sign-in").front()->receiver == "new");
+}
+
+TEST_CASE("a delayed message that spills just before a refill's query is not skipped") {
+  Sender at(GENERATE(from_range(test::engines())));
+  at.send(limits::resident_delayed + 1, [&](std::size_t) { return at.message("r", "q", 1h); });
+  at.send(1, [&](std::size_t) { return at.message("r", "q", 500ms); });
+  at.flush();
+  const WantedPage wanted = at.wanted_page().value();
+  at.send(1, [&](std::size_t) { return at.message("sooner", "q", 0ms); });
+  at.flush();
+  REQUIRE(at.apply(at.read_page(wanted)));
+  at.refill_all();
+  REQUIRE(at.ready().size() == 1);
+  CHECK(at.ready().front()->receiver == "sooner");
+}
+
+TEST_CASE("a message that spills just before a refill's query doesn't pass one in a new list") {
+  Sender at(GENERATE(from_range(test::engines())));
+  at.send(limits::resident_per_queue + 1, [&](std::size_t i) { return at.message(numbered(i), "wide"); });
+  at.remove(at.ready());
+  at.flush();
+  const WantedPage wanted = at.wanted_page().value();
+  at.send(2, [&](std::size_t i) { return at.message("both", i == 0 ? "other" : "wide"); });
+  at.flush();
+  REQUIRE(at.apply(at.read_page(wanted)));
+  CHECK(at.ready("wide").size() == 1);
+  at.refill_all();
+  CHECK(at.ready("wide").size() == 1);
+  CHECK(at.ready("other").size() == 1);
+}
+
+TEST_CASE("messages that wait for a paused queue don't hide the rest of their own queue") {
+  Sender at(GENERATE(from_range(test::engines())));
+  const std::size_t blocked = 3 * limits::resident_per_queue;
+  const std::string last = numbered(limits::resident_per_queue);
+  at.paused.patterns = {"queue:export"};
+  at.send(limits::resident_per_queue + 1, [&](std::size_t i) { return at.message(numbered(i), "export"); });
+  at.send(blocked, [&](std::size_t) { return at.message(last, "mail"); });
+  at.refill_all();
+  at.reload();
+  CHECK_FALSE(at.wanted_page());
+
+  // Neither a new message nor the traffic of a third queue has the blocked ones read again.
+  at.send(1, [&](std::size_t) { return at.message("third", "sign-in"); });
+  at.refill_all();
+  at.send(2, [&](std::size_t i) { return at.message(i == 0 ? last : "free", "mail"); });
+  at.flush();
+  const Refill page = at.read_page(at.wanted_page().value());
+  CHECK(page.messages.size() == 2);
+  REQUIRE(at.apply(page));
+  REQUIRE(at.ready("mail").size() == 1);
+  CHECK(at.ready("mail").front()->receiver == "free");
+
+  at.paused = {};
+  std::vector<std::int64_t> numbers;  // of the messages to `last`
+  for (auto ready = at.ready(); !ready.empty(); ready = at.ready()) {
+    for (const MessagePtr& each : ready)
+      if (each->receiver == last) numbers.push_back(each->number);
+    at.remove(ready);
+    if (at.wanted_page()) at.refill_all();
+  }
+  CHECK(numbers.size() == blocked + 2);
+  CHECK(std::ranges::is_sorted(numbers));
 }
 
 TEST_CASE("failing messages don't stop the refills of their queue until they fill the outbox's memory") {
