@@ -50,6 +50,7 @@ inline constexpr std::size_t outbox_bytes = 8 * 1024 * 1024;
 // this many receivers. A delayed message spills if this many of any kind are resident.
 inline constexpr std::size_t resident_per_receiver = 128, resident_per_queue = 256, resident_delayed = 32;
 // Once the spillable messages in memory reach either of these, each receiver or queue only gets refill_min at a time.
+// A refill also makes at most that many QueueChecks.
 inline constexpr std::size_t resident_messages = 1024, resident_bytes = 1024 * 1024, refill_min = 16;
 inline constexpr std::size_t spilled_queues = 256;  // any further queues of an outbox share one spill list
 // A turn that handles a message may exceed the limits of its outbox by this factor. Otherwise, handlers that send messages

@@ -4,8 +4,8 @@
 // The `request` column consists of four lines followed by the body. The fields of a line are separated by
 // spaces, and percent-encoded like keys. Most messages have only the first field of each line.
 //
-//   1  the flags `s` (has_sender), `o` (keeps_order), `d` (is_detached) and `e` (may_be_early); attempts; timeout;
-//      most_runs; cron; on_dead; deadline
+//   1  the flags `s` (has_sender), `o` (keeps_order), `d` (is_detached), `e` (may_be_early), and `b` or `c` (queue_check);
+//      attempts; timeout; most_runs; cron; on_dead; deadline
 //   2  the target
 //   3  the Content-Type
 //   4  the traceparent; tracestate; baggage; event
@@ -90,6 +90,7 @@ std::string request_column(const Message& message) {
   if (message.keeps_order) text += 'o';
   if (message.is_detached) text += 'd';
   if (message.may_be_early) text += 'e';
+  if (message.queue_check != QueueCheck::needed) text += message.queue_check == QueueCheck::clear ? 'c' : 'b';
   if (message.own_options || message.attempts != Attempts())
     text += " " + to_string(message.attempts) + " " + std::to_string(options.timeout.count()) + " " +
             std::to_string(options.most_runs) + " " + store::key_text(options.cron) + " " +
@@ -120,6 +121,9 @@ Message parse_message_row(const store::ResultRow& row) {
                   .keeps_order = flags.find('o') != flags.npos,
                   .is_detached = flags.find('d') != flags.npos,
                   .may_be_early = flags.find('e') != flags.npos,
+                  .queue_check = flags.find('c') != flags.npos   ? QueueCheck::clear
+                                 : flags.find('b') != flags.npos ? QueueCheck::blocked
+                                                                 : QueueCheck::needed,
                   .every = Millis(row.number(8)),
                   .due = row.time(7),
                   .failures = row.number(9),
@@ -156,11 +160,13 @@ SpillList list_from_row(const store::ResultRow& row) {
            row.number(10)}};
 }
 
+std::int64_t sequence_of(const Message& message) {
+  return std::int64_t{1} + ring::fingerprint32(message.receiver);
+}
+
 // `list` is the one that the message is spilled to, if any.
 void insert_message(const Message& message, store::PartRows& rows, const SpillList* list = nullptr) {
-  const std::int64_t sequence = list != nullptr && list->kind == SpillList::Kind::queue
-                                    ? std::int64_t{1} + ring::fingerprint32(message.receiver)
-                                    : 0;
+  const std::int64_t sequence = list != nullptr && list->kind == SpillList::Kind::queue ? sequence_of(message) : 0;
   const auto text = [&rows](std::string_view raw) { return rows.keep(store::key_text(raw)); };
   rows.insert(
       message_table,
@@ -282,8 +288,14 @@ class MessageTables final : public store::PartTables {
       if (std::ranges::any_of(pending[key], &Message::may_be_early)) {
         keys::Version latest;
         if (done = read_version(db, key, latest); !done) return std::move(done).error();
-        if (latest != wanted.versions[i])
+        if (latest != wanted.versions[i]) {
           lists[key] = {{1, SpillList::Kind::queue, {}, {.messages = 1, .due = pending[key].front()->due}}};
+          for (MessagePtr& each : pending[key]) {
+            Message unchecked = *each;
+            unchecked.queue_check = QueueCheck::needed;
+            each = std::make_shared<const Message>(std::move(unchecked));
+          }
+        }
       }
       std::ranges::sort(pending[key], {}, &Message::number);
       std::ranges::sort(lists[key], {}, &SpillList::id);
@@ -364,7 +376,11 @@ store::Answer<Refill> read_spilled(store::Sql& db, std::string_view key, const W
                      ") SELECT page.*, (SELECT max(place) FROM ringside_messages AS earlier WHERE "
                      "earlier.key = $1 AND earlier.slice = $2 AND earlier.sequence > 0 AND "
                      "earlier.sequence = page.sequence AND earlier.place >= $6 AND earlier.place < "
-                     "page.place AND earlier.list <> $3) FROM page ORDER BY place";
+                     "page.place AND earlier.list <> $3) FROM page ORDER BY place",
+      // If the message itself is in the store, so are all earlier ones.
+      if_clear = "SELECT id FROM ringside_messages WHERE key = $1 AND slice = $2 AND number = $3 AND (SELECT "
+                 "max(place) FROM ringside_messages AS earlier WHERE earlier.key = $1 AND earlier.slice = $2 AND "
+                 "earlier.sequence > 0 AND earlier.sequence = $4 AND earlier.place >= $5 AND earlier.place < $3) IS NULL";
   const std::string encoded = store::key_text(key);
   const std::int64_t slice = ring::slice_of(key), rows = wanted.size + 1;
   Refill page{.list = wanted.list};
@@ -382,8 +398,16 @@ store::Answer<Refill> read_spilled(store::Sql& db, std::string_view key, const W
     done =
         db.select(checked_page,
                   {encoded, slice, wanted.list, wanted.first_place, rows, *wanted.others_first_place}, add);
-  else if (done)
+  else if (done && wanted.list != 0)
     done = db.select(first_page, {encoded, slice, wanted.list, wanted.first_place, rows}, add);
+  for (const MessagePtr& each : wanted.to_check) {
+    QueueCheck& result = page.checked.emplace_back(each->id, QueueCheck::blocked).second;
+    const auto on_row = [&](const store::ResultRow& row) {
+      if (row.text(0) == to_string(each->id)) result = QueueCheck::clear;
+    };
+    if (done)
+      done = db.select(if_clear, {encoded, slice, each->number, sequence_of(*each), wanted.checks_from}, on_row);
+  }
   if (!done) return std::move(done).error();
   return page;
 }

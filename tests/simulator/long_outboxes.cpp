@@ -38,6 +38,12 @@ class LongOutboxWork final : public FeatureWork {
     clients_.begin_at(at, 1, [this, story](Clients&, const std::string& key) { (this->*story)(key); });
   }
 
+  [[nodiscard]] std::ptrdiff_t successes_at(const std::string& key) const {
+    return std::ranges::count_if(history_.runs, [&](const Run& run) {
+      return run.status == 200 && history_.operation(run.operation).key == key;
+    });
+  }
+
   // A refill only finds a spilled row if its list exists, and doesn't begin after it.
   void watch_spilled_rows(const std::string& key) {
     static const std::string select =
@@ -114,14 +120,12 @@ class LongOutboxWork final : public FeatureWork {
     const Time began = now();
     cluster_.server().obstacles[receiver] = keys::Obstacle::locked;
     for (int i = 0; i < 2; ++i, sleep(200ms)) send_in_turn(key, {named, {key + "-other", "replaced"}}, true);
-    const auto runs = std::ranges::count_if(
-        history_.runs, [&](const Run& run) { return history_.operation(run.operation).key == receiver && run.status == 200; });
-    if (runs > 1 && history_.is_calm({began, now()}))
+    if (successes_at(receiver) > 1 && history_.is_calm({began, now()}))
       clients_.report("message_overtaken", receiver, "a message has run before the one that it replaced was confirmed");
     cluster_.server().obstacles.erase(receiver);
   }
 
-  // More than a page of a second queue waits for a receiver of the paused one. The message after those must not wait.
+  // More than a page of a second queue waits for a receiver of the paused one. The messages after those must not wait.
   void pause_fan_out(const std::string& key) {
     const std::string queue = "paused-" + key, pause = "/v1/pauses?queue=" + queue;
     const Time began = now();
@@ -130,10 +134,10 @@ class LongOutboxWork final : public FeatureWork {
     for (std::size_t number = 0; number <= limits::resident_per_queue; ++number)
       paused.push_back({key + "-" + std::to_string(number), queue});
     std::vector<Send> behind(limits::resident_per_queue + 5, {paused.back().receiver, "behind"});
-    behind.push_back({key + "-free", "behind"});
+    for (const bool is_named : {false, true}) behind.push_back({key + "-free", "behind", is_named});
     const bool is_sent = send_in_turn(key, std::move(paused)) && send_in_turn(key, std::move(behind));
     sleep(5s);
-    if (is_sent && history_.is_calm({began, now()}) && cluster_.stored_value(key + "-free").empty())
+    if (is_sent && history_.is_calm({began, now()}) && successes_at(key + "-free") < 2)
       clients_.report("starved", key, "a message waits for a paused queue that has nothing for its receiver");
     clients_.insist({key}, {"DELETE", pause});
   }

@@ -75,6 +75,9 @@ struct Attempts {
 [[nodiscard]] std::string to_string(const Attempts&);  // comma-separated numbers
 [[nodiscard]] Attempts parse_attempts(std::string_view);
 
+// Whether a SpillList::Kind::queue has an earlier message for the same receiver. Only the store can tell.
+enum class QueueCheck : std::uint8_t { needed, blocked, clear };
+
 struct Message {
   keys::RepeatId id;
   std::string receiver{}, name{};  // `name` is empty for an unnamed message
@@ -88,6 +91,7 @@ struct Message {
   bool is_detached = false;  // one run of a schedule, which continues without it
   // The message is resident, but earlier ones to its receiver may still be spilled (spill.hpp).
   bool may_be_early = false;
+  QueueCheck queue_check = QueueCheck::needed;  // only with `may_be_early`
   // This process has made the message resident, so no other member can have tried to deliver it. Not stored.
   bool was_spilled_here = false;
   Millis every{};  // the repeat interval; 0: none

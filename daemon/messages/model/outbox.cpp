@@ -44,6 +44,7 @@ void Outbox::build_index() {
   bytes = 0;
   spillable_ = unspillable_ = {};
   ready_.clear();
+  unchecked_.clear();
   successors_.assign(messages.size(), 0);
   ahead_of_list_.assign(lists.size(), 0);
   for (std::uint32_t index = 0; index < messages.size(); ++index) {
@@ -51,6 +52,9 @@ void Outbox::build_index() {
     bytes += message->bytes();
     if (message->options().event.empty()) (is_spillable(*message) ? spillable_ : unspillable_).add(*message);
     if (!message->keeps_order || is_first(index)) ready_.push_back(index);
+    if (message->may_be_early && message->queue_check == QueueCheck::needed &&
+        unchecked_.size() < limits::refill_min && first_queue_place() < message->number)
+      unchecked_.push_back(index);
   }
 }
 
@@ -161,6 +165,7 @@ void Outbox::add(Message message, WallTime now, keys::Version version) {
 void Outbox::append(Message message, WallTime now) {
   message.number = next_number(now);
   message.may_be_early = message.keeps_order && message.options().event.empty() && !lists.empty();
+  message.queue_check = QueueCheck::needed;
   insert(std::make_shared<const Message>(std::move(message)));
 }
 
@@ -204,6 +209,7 @@ void Outbox::replace(Message message, keys::RepeatId id, WallTime now, keys::Ver
   if (at == messages.end()) return;
   message.number = (*at)->number;
   message.may_be_early = (*at)->may_be_early;
+  message.queue_check = (*at)->queue_check;
   if (!message.is_dead()) return void(*at = std::make_shared<const Message>(std::move(message)));
 
   if (auto next = message.next_repetition(now)) {

@@ -128,6 +128,7 @@ class Outbox final : public keys::Part {
 
   // --- spill.cpp
   [[nodiscard]] bool is_crowded() const;  // see limits::resident_messages
+  [[nodiscard]] std::int64_t first_queue_place() const;  // of all `queue` lists; the maximum if there are none
   [[nodiscard]] bool has_list(SpillList::Kind) const;
   [[nodiscard]] SpillList* find_list(SpillList::Kind, std::string_view name);
   [[nodiscard]] SpillList* find_list(std::int64_t id);
@@ -140,6 +141,7 @@ class Outbox final : public keys::Part {
   void make_resident(const SpilledMessage&, bool is_out_of_turn, keys::Version);
   void unspill_if_new(keys::RepeatId, keys::Version);
   void take_page(const Refill&, WallTime now, keys::Version);
+  void update_queue_checks(const Refill&);
   void unblock_after(std::int64_t place);
   void drop_empty_lists();
   [[nodiscard]] WantedPage page_of(const SpillList&) const;
@@ -148,6 +150,7 @@ class Outbox final : public keys::Part {
   bool is_index_stale_ = true;
   std::vector<std::uint32_t> ready_;        // the positions in `messages` that for_each_ready() visits
   std::vector<std::uint32_t> successors_;   // for each message: the position of its successor_of(), or 0
+  std::vector<std::uint32_t> unchecked_;    // the positions of the first messages that wait for a QueueCheck
   std::vector<std::size_t> ahead_of_list_;  // for a receiver's list: how many resident messages precede it
   Usage spillable_, unspillable_;           // of `messages`. Events count towards neither
 

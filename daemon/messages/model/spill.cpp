@@ -54,6 +54,13 @@ bool Outbox::is_full() const {
   return spillable_.count >= limits::outbox_messages || spillable_.bytes >= limits::outbox_bytes;
 }
 
+std::int64_t Outbox::first_queue_place() const {
+  std::int64_t first = std::numeric_limits<std::int64_t>::max();
+  for (const SpillList& list : lists)
+    if (list.kind == ListKind::queue) first = std::min(first, list.totals.first_place);
+  return first;
+}
+
 bool Outbox::has_list(ListKind kind) const {
   return std::ranges::find(lists, kind, &SpillList::kind) != lists.end();
 }
@@ -128,7 +135,7 @@ bool Outbox::may_have_spilled_before(const Message& message) const {
   if (!message.may_be_early) return false;
   return std::ranges::any_of(lists, [&](const SpillList& list) {
     return list.totals.first_place < message.number &&
-           (list.kind == ListKind::queue ||
+           ((list.kind == ListKind::queue && message.queue_check != QueueCheck::clear) ||
             (list.kind == ListKind::receiver && list.name == message.receiver));
   });
 }
@@ -212,6 +219,7 @@ void Outbox::take_page(const Refill& page, WallTime now, keys::Version version) 
   const bool has_skipped = before.totals.blocked_before > before.totals.first_place;
   if (!first_left) first_left = page.next;
   if (!first_unseen) first_unseen = page.next;
+  if (page.next) totals.last_number = std::max(totals.last_number, page.next->number);
   if (before.kind == ListKind::delayed) {
     totals.due = std::min(first_left ? first_left->due : WallTime::max(),
                           has_grown ? before.added_due : WallTime::max());
@@ -239,9 +247,28 @@ void Outbox::take_page(const Refill& page, WallTime now, keys::Version version) 
   list.last_refill = last_spill_removal = version;
 }
 
+// Earlier messages never enter a `queue` list, so QueueCheck::clear is final. A blocked message is checked again whenever
+// a refill has a message for its receiver, which may be the last one that it was waiting for.
+void Outbox::update_queue_checks(const Refill& refill) {
+  boost::unordered_flat_set<std::string_view, TextHash> receivers;
+  for (const SpilledMessage& each : refill.messages) receivers.insert(each.message->receiver);
+  for (MessagePtr& each : messages) {
+    if (!each->may_be_early) continue;
+    QueueCheck check = each->queue_check;
+    for (const auto& [id, result] : refill.checked)
+      if (id == each->id) check = result;
+    if (check == QueueCheck::blocked && receivers.contains(each->receiver)) check = QueueCheck::needed;
+    if (check == each->queue_check) continue;
+    Message updated = *each;
+    updated.queue_check = check;
+    each = std::make_shared<const Message>(std::move(updated));
+  }
+}
+
 OutboxPtr Outbox::refilled(const OutboxPtr& before, const Refill& refill, WallTime now,
                            keys::Version version) {
   auto outbox = std::make_unique<Outbox>(*before);
+  outbox->update_queue_checks(refill);
   if (refill.list != 0)
     outbox->take_page(refill, now, version);
   else
@@ -294,7 +321,14 @@ Outbox::NextRefill Outbox::next_refill(const PausedPaths& paused, WallTime now) 
     chosen = &list;
     next.at = at;
   }
-  if (chosen != nullptr) next.page = page_of(*chosen);
+  if (!unchecked_.empty() && next.at > now) {
+    next.at = now;
+    next.page.since = last_spill_removal;
+  } else if (chosen != nullptr) {
+    next.page = page_of(*chosen);
+  }
+  for (const std::uint32_t index : unchecked_) next.page.to_check.push_back(messages[index]);
+  next.page.checks_from = first_queue_place();
   return next;
 }
 

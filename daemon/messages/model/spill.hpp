@@ -66,12 +66,14 @@ struct SpilledMessage {
 // Says which page to read from the store. The outbox may change before the query runs, and these fields don't account
 // for the messages that it spills in the meantime.
 struct WantedPage {
-  std::int64_t list = 0, first_place = 0;
+  std::int64_t list = 0, first_place = 0;  // list 0: no page, just the checks
   int size = 0;
   keys::Version since{};  // the list was as described here at this version of the key's row
   std::int64_t last_number = std::numeric_limits<std::int64_t>::max();  // the page ends before any higher one
   // If set, SpilledMessage::is_blocked is needed, and no other `queue` list has a place before this one.
   std::optional<std::int64_t> others_first_place{};
+  std::vector<MessagePtr> to_check{};  // resident messages with QueueCheck::needed
+  std::int64_t checks_from = 0;        // no `queue` list has a place before this one
 };
 
 // An operation that makes spilled messages resident. It takes as many of a page as the outbox has room for, but all
@@ -82,6 +84,7 @@ struct Refill {
   MessagePtr next{};      // the message after the page; null: the list ends here
   // The store had at least this version of the key's row when they were read. A page may lack what was spilled later.
   keys::Version since{};
+  std::vector<std::pair<keys::RepeatId, QueueCheck>> checked{};  // the results for WantedPage::to_check
 };
 
 // The changes to spilled messages that the store hasn't confirmed yet, oldest first. Copies share full pages, because

@@ -132,7 +132,7 @@ TEST_CASE("random sends, cancels and refills deliver each message once, in order
     at.send(1 + rng.below(400), [&](std::size_t) {
       Message made = at.message(numbered(rng.below(receivers)), queue,
                                 shape == 3 ? std::optional(Millis(rng.below(20'000))) : std::nullopt);
-      if (rng.chance(1, 200)) made.name = to_string(made.id);
+      if (rng.chance(1, 50)) made.name = to_string(made.id);
       if (made.keeps_order) order[made.receiver].push_back(made.id);
       return waiting[made.id] = made;
     });
@@ -287,6 +287,35 @@ TEST_CASE("messages that wait for a paused queue don't hide the rest of their ow
   }
   CHECK(numbers.size() == blocked + 2);
   CHECK(std::ranges::is_sorted(numbers));
+}
+
+TEST_CASE("a named message only waits for the spilled ones to its own receiver") {
+  Sender at(GENERATE(from_range(test::engines())));
+  const std::array<std::string, 4> receivers{numbered(limits::resident_per_queue), "free", "second", "second"};
+  at.paused.patterns = {"queue:export"};
+  at.send(limits::resident_per_queue + 1, [&](std::size_t i) { return at.message(numbered(i), "export"); });
+  at.send(receivers.size(), [&](std::size_t i) {
+    Message made = at.message(receivers.at(i), "mail");
+    if (i != 2) made.name = "n";
+    return made;
+  });
+  const auto deliver_mail = [&] {
+    at.refill_all();
+    at.reload();
+    std::string text;
+    for (const MessagePtr& each : at.ready("mail")) text += each->receiver + ":" + each->name + " ";
+    at.remove(at.ready("mail"));
+    return text;
+  };
+  CHECK(deliver_mail() == "free:n second: ");
+  CHECK(deliver_mail() == "second:n ");
+  CHECK(deliver_mail().empty());
+  at.paused = {};
+  for (int page = 0; page < 2; ++page) {
+    at.refill_all();
+    at.remove(at.ready("export"));
+  }
+  CHECK(deliver_mail() == receivers[0] + ":n ");
 }
 
 TEST_CASE("failing messages don't stop the refills of their queue until they fill the outbox's memory") {
