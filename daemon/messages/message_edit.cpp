@@ -335,10 +335,9 @@ void MessageEdit::unspill_chosen() {
                  ? std::optional(keys::Change{.operations = keys::just(found)})
                  : std::nullopt;
     };
-    row_edit_.start(
-        scope_.key, worker::RowEdit::Kind::change, edit,
-        [this](const worker::RowEdit::End& end) { end ? inspect_row() : on_end_(end.error()); },
-        {.call = {.is_repeat = scope_.call.is_repeat}});
+    row_edit_.start(scope_.key, worker::RowEdit::Kind::change, edit,
+                    [this](const worker::RowEdit::End& end) { end ? inspect_row() : on_end_(end.error()); },
+                    {.call = {.is_repeat = scope_.call.is_repeat}});
   };
   const auto query = [this, unspill](const worker::RowEdit::End& end) {
     if (!end) return on_end_(end.error());

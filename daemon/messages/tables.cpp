@@ -166,7 +166,8 @@ std::int64_t sequence_of(const Message& message) {
 
 // `list` is the one that the message is spilled to, if any.
 void insert_message(const Message& message, store::PartRows& rows, const SpillList* list = nullptr) {
-  const std::int64_t sequence = list != nullptr && list->kind == SpillList::Kind::queue ? sequence_of(message) : 0;
+  const std::int64_t sequence =
+      list != nullptr && list->kind == SpillList::Kind::queue ? sequence_of(message) : 0;
   const auto text = [&rows](std::string_view raw) { return rows.keep(store::key_text(raw)); };
   rows.insert(
       message_table,
@@ -378,9 +379,11 @@ store::Answer<Refill> read_spilled(store::Sql& db, std::string_view key, const W
                      "earlier.sequence = page.sequence AND earlier.place >= $6 AND earlier.place < "
                      "page.place AND earlier.list <> $3) FROM page ORDER BY place",
       // If the message itself is in the store, so are all earlier ones.
-      if_clear = "SELECT id FROM ringside_messages WHERE key = $1 AND slice = $2 AND number = $3 AND (SELECT "
-                 "max(place) FROM ringside_messages AS earlier WHERE earlier.key = $1 AND earlier.slice = $2 AND "
-                 "earlier.sequence > 0 AND earlier.sequence = $4 AND earlier.place >= $5 AND earlier.place < $3) IS NULL";
+      if_clear =
+          "SELECT id FROM ringside_messages WHERE key = $1 AND slice = $2 AND number = $3 AND (SELECT "
+          "max(place) FROM ringside_messages AS earlier WHERE earlier.key = $1 AND earlier.slice = $2 AND "
+          "earlier.sequence > 0 AND earlier.sequence = $4 AND earlier.place >= $5 AND earlier.place < $3) IS "
+          "NULL";
   const std::string encoded = store::key_text(key);
   const std::int64_t slice = ring::slice_of(key), rows = wanted.size + 1;
   Refill page{.list = wanted.list};
@@ -406,7 +409,8 @@ store::Answer<Refill> read_spilled(store::Sql& db, std::string_view key, const W
       if (row.text(0) == to_string(each->id)) result = QueueCheck::clear;
     };
     if (done)
-      done = db.select(if_clear, {encoded, slice, each->number, sequence_of(*each), wanted.checks_from}, on_row);
+      done =
+          db.select(if_clear, {encoded, slice, each->number, sequence_of(*each), wanted.checks_from}, on_row);
   }
   if (!done) return std::move(done).error();
   return page;

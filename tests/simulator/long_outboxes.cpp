@@ -14,11 +14,12 @@ class LongOutboxWork final : public FeatureWork {
 
   void begin_load() override {
     if (!plan_.has(Work::long_outboxes)) return;
-    for (const auto story :
-         {&LongOutboxWork::drain_backlog, &LongOutboxWork::lose_commits, &LongOutboxWork::fan_out,
-          &LongOutboxWork::delay_many, &LongOutboxWork::delay_ever_less, &LongOutboxWork::replace_unconfirmed})
+    for (const auto story : {&LongOutboxWork::drain_backlog, &LongOutboxWork::lose_commits,
+                             &LongOutboxWork::fan_out, &LongOutboxWork::delay_many,
+                             &LongOutboxWork::delay_ever_less, &LongOutboxWork::replace_unconfirmed})
       begin_at(Plan::load_begins + between(rng_, 0s, 15s), story);
-    if (rng_.chance(1, 2)) begin_at(Plan::load_begins + between(rng_, 0s, 15s), &LongOutboxWork::pause_fan_out);
+    if (rng_.chance(1, 2))
+      begin_at(Plan::load_begins + between(rng_, 0s, 15s), &LongOutboxWork::pause_fan_out);
   }
 
   void meet(const Fault& fault) override {
@@ -47,7 +48,8 @@ class LongOutboxWork final : public FeatureWork {
   // A refill only finds a spilled row if its list exists, and doesn't begin after it.
   void watch_spilled_rows(const std::string& key) {
     static const std::string select =
-        "SELECT id, queue FROM (SELECT key, id, queue FROM ringside_messages AS spilled WHERE list > 0 AND NOT "
+        "SELECT id, queue FROM (SELECT key, id, queue FROM ringside_messages AS spilled WHERE list > 0 AND "
+        "NOT "
         "EXISTS (SELECT 1 FROM ringside_spill_lists AS lists WHERE lists.key = spilled.key AND lists.list = "
         "spilled.list AND lists.first_place <= spilled.place)) AS stranded";
     clients_.start([this, key] {
@@ -73,7 +75,8 @@ class LongOutboxWork final : public FeatureWork {
       }
       return true;
     };
-    const Call& turn = clients_.route(history_.add({Operation::Kind::post, key, {.further_calls = add_effects}}));
+    const Call& turn =
+        clients_.route(history_.add({Operation::Kind::post, key, {.further_calls = add_effects}}));
     return turn.response.is_success();
   }
 
@@ -121,7 +124,8 @@ class LongOutboxWork final : public FeatureWork {
     cluster_.server().obstacles[receiver] = keys::Obstacle::locked;
     for (int i = 0; i < 2; ++i, sleep(200ms)) send_in_turn(key, {named, {key + "-other", "replaced"}}, true);
     if (successes_at(receiver) > 1 && history_.is_calm({began, now()}))
-      clients_.report("message_overtaken", receiver, "a message has run before the one that it replaced was confirmed");
+      clients_.report("message_overtaken", receiver,
+                      "a message has run before the one that it replaced was confirmed");
     cluster_.server().obstacles.erase(receiver);
   }
 

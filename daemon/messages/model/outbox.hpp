@@ -128,7 +128,8 @@ class Outbox final : public keys::Part {
 
   // --- spill.cpp
   [[nodiscard]] bool is_crowded() const;  // see limits::resident_messages
-  [[nodiscard]] std::int64_t first_queue_place() const;  // of all `queue` lists; the maximum if there are none
+  [[nodiscard]] std::int64_t first_queue_place()
+      const;  // of all `queue` lists; the maximum if there are none
   [[nodiscard]] bool has_list(SpillList::Kind) const;
   [[nodiscard]] SpillList* find_list(SpillList::Kind, std::string_view name);
   [[nodiscard]] SpillList* find_list(std::int64_t id);

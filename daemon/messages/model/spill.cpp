@@ -189,7 +189,8 @@ void Outbox::drop_empty_lists() {
 void Outbox::take_page(const Refill& page, WallTime now, keys::Version version) {
   const SpillList before = *find_list(page.list);
   boost::unordered_flat_set<std::string_view, TextHash> blocked_receivers;
-  MessagePtr first_left, first_unseen;  // `first_unseen` is where we stopped for lack of room, or because it isn't due
+  MessagePtr first_left,
+      first_unseen;  // `first_unseen` is where we stopped for lack of room, or because it isn't due
   std::size_t left = 0;
   Usage added;
   for (const SpilledMessage& each : page.messages) {
@@ -304,7 +305,8 @@ Outbox::NextRefill Outbox::next_refill(const PausedPaths& paused, WallTime now) 
     if (list.kind == ListKind::receiver)
       return ahead_of_list_[index] <= (is_crowded() ? 0 : limits::resident_per_receiver / 2);
     const QueueLoad load = list.name.empty() ? of_all : loads[list.name];
-    return list.totals.blocked_before <= list.totals.last_number && !paused.has_queue(list.name) && !(is_full() && load.stuck > 0) &&
+    return list.totals.blocked_before <= list.totals.last_number && !paused.has_queue(list.name) &&
+           !(is_full() && load.stuck > 0) &&
            load.working <= (is_crowded() ? limits::refill_min : limits::resident_per_queue) / 2;
   };
   const SpillList* chosen = nullptr;
@@ -341,7 +343,8 @@ WantedPage Outbox::page_of(const SpillList& list) const {
                   static_cast<int>(std::clamp<std::size_t>(limits::resident_bytes / average_bytes, 1, most)),
                   std::max(list.last_added, last_spill_removal)};
   if (list.kind != ListKind::queue) return page;
-  page.last_number = list.totals.last_number;  // a later message may be blocked by a list that doesn't exist yet
+  page.last_number =
+      list.totals.last_number;  // a later message may be blocked by a list that doesn't exist yet
   for (const SpillList& other : lists)
     if (other.kind == ListKind::queue && other.id != list.id)
       page.others_first_place =

@@ -81,7 +81,7 @@ struct WantedPage {
 struct Refill {
   std::int64_t list = 0;  // the list that `messages` are the first page of; 0: they were looked up by id
   std::vector<SpilledMessage> messages{};
-  MessagePtr next{};      // the message after the page; null: the list ends here
+  MessagePtr next{};  // the message after the page; null: the list ends here
   // The store had at least this version of the key's row when they were read. A page may lack what was spilled later.
   keys::Version since{};
   std::vector<std::pair<keys::RepeatId, QueueCheck>> checked{};  // the results for WantedPage::to_check

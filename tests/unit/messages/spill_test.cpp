@@ -170,9 +170,7 @@ TEST_CASE("random sends, cancels and refills deliver each message once, in order
       case 5: at.flush(); break;
       case 6:
       case 7: deliver(60); break;
-      case 8:
-        at.paused.patterns = {"queue:q" + std::to_string(rng.below(4))};
-        break;
+      case 8: at.paused.patterns = {"queue:q" + std::to_string(rng.below(4))}; break;
       default: continue_refill();
     }
     REQUIRE((at.outbox() ? at.outbox()->undelivered() : 0) == std::ssize(waiting));
@@ -291,7 +289,8 @@ TEST_CASE("messages that wait for a paused queue don't hide the rest of their ow
 
 TEST_CASE("a named message only waits for the spilled ones to its own receiver") {
   Sender at(GENERATE(from_range(test::engines())));
-  const std::array<std::string, 4> receivers{numbered(limits::resident_per_queue), "free", "second", "second"};
+  const std::array<std::string, 4> receivers{numbered(limits::resident_per_queue), "free", "second",
+                                             "second"};
   at.paused.patterns = {"queue:export"};
   at.send(limits::resident_per_queue + 1, [&](std::size_t i) { return at.message(numbered(i), "export"); });
   at.send(receivers.size(), [&](std::size_t i) {
