@@ -206,7 +206,7 @@ MESSAGE_MUTATIONS = [
     ("a message is sent before it is stored", "../messages/model/outbox_timer.cpp", "is_stored(*message)", "(is_stored(*message) || true)"),
     ("a message is sent before it is due", "../messages/model/outbox_timer.cpp", "first.at > now.steady ? nullptr", "first.at == never ? nullptr"),
     ("a key has any number of deliveries in flight", "../messages/model/outbox_timer.cpp",
-     "if (to_others < limits::outbox_in_flight ||", "if (to_others < 100 * limits::outbox_in_flight ||"),
+     "parked_.size() < limits::outbox_in_flight)", "parked_.size() < 100 * limits::outbox_in_flight)"),
     ("a poll does not correct a stale row", "../messages/model/outbox_timer.cpp", "  record.invalidate_cache();\n", ""),
     ("a receiver gets one delivery too many", "../messages/model/destinations.cpp",
      "? limits::receiver_in_flight :", "? limits::receiver_in_flight + 1 :"),
