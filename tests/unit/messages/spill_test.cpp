@@ -224,6 +224,14 @@ TEST_CASE("a spilled backlog hides neither another queue nor another receiver") 
   CHECK(at.ready("sign-in").front()->receiver == "new");
 }
 
+TEST_CASE("a new message doesn't pass its receiver's spilled ones, however late their refill is") {
+  Sender at("file");
+  at.send(limits::resident_per_receiver + 1, [&](std::size_t) { return at.message("r"); });
+  at.remove(at.outbox()->messages);
+  at.send(1, [&](std::size_t) { return at.message("r"); });
+  CHECK(at.ready().empty());
+}
+
 TEST_CASE("a delayed message that spills just before a refill's query is not skipped") {
   Sender at(GENERATE(from_range(test::engines())));
   at.send(limits::resident_delayed + 1, [&](std::size_t) { return at.message("r", "q", 1h); });
@@ -260,7 +268,10 @@ TEST_CASE("messages that wait for a paused queue don't hide the rest of their ow
   at.paused.patterns = {"queue:export"};
   at.send(limits::resident_per_queue + 1, [&](std::size_t i) { return at.message(numbered(i), "export"); });
   at.send(blocked, [&](std::size_t) { return at.message(last, "mail"); });
+  at.send(1, [&](std::size_t) { return at.message("behind", "mail"); });
   at.refill_all();
+  REQUIRE(at.ready("mail").size() == 1);
+  at.remove(at.ready("mail"));
   at.reload();
   CHECK_FALSE(at.wanted_page());
 
