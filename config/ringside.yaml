@@ -414,7 +414,7 @@ state:
   # SIZE, 1B to 1TiB. Default 1GiB: this is far more than a conversation needs, and stops a runaway
   # writer from filling the disk.
   stream_max: 1GiB
-  # Maximum total size of the jobs that one key has yet to deliver. Each counts with its body and
+  # Maximum total size of the jobs that one key has yet to deliver. Each job counts as its body plus
   # about 500 bytes. Once it is reached, further jobs get a 429.
   # SIZE, 1MiB to 1TiB. Default 4GiB: this holds millions of jobs, and stops a runaway sender from
   # filling the disk.

@@ -458,9 +458,8 @@ const auto option_table = std::to_array<Option>({
          "this is far more than a conversation needs, and stops a runaway writer from filling the disk.",
      .range = {1, limits::state_stream_max}},
     {.path = RINGSIDE_OPTION(state.outbox_max),
-     .help = "Maximum total size of the jobs that one key has yet to deliver. Each counts with its body and "
-             "about "
-             "500 bytes. Once it is reached, further jobs get a 429.",
+     .help = "Maximum total size of the jobs that one key has yet to deliver. Each job counts as its body "
+             "plus about 500 bytes. Once it is reached, further jobs get a 429.",
      .reason = "this holds millions of jobs, and stops a runaway sender from filling the disk.",
      .range = {1 << 20, std::int64_t{1} << 40}},
     {.path = RINGSIDE_OPTION(queues),

@@ -115,8 +115,10 @@ Openings::Openings(std::string_view key, const messages::OutboxPtr& outbox, Wall
     ++due;
     due_bytes += each->bytes();
   }
+  // Only the head of a delayed list is known to be due. A refill soon takes it, unless due jobs are piling up.
+  const bool is_backed_up = due > limits::resident_per_queue / 2 || due_bytes > limits::resident_bytes / 2;
   for (const messages::SpillList& list : outbox ? outbox->lists : std::span<const messages::SpillList>()) {
-    if (list.kind == messages::SpillList::Kind::delayed && list.totals.due > now) continue;
+    if (list.kind == messages::SpillList::Kind::delayed && (list.totals.due > now || !is_backed_up)) continue;
     due += static_cast<std::size_t>(list.totals.messages);
     due_bytes += static_cast<std::size_t>(list.totals.bytes);
   }

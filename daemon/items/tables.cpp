@@ -335,6 +335,12 @@ class ItemTables final : public store::PartTables {
     }
   }
 
+  [[nodiscard]] store::Answer<bool> has_rows_to_purge(store::Sql& db, std::string_view key) const override {
+    const auto tombstones = oldest_tombstones(db, store::key_text(key), ring::slice_of(key));
+    if (!tombstones) return tombstones.error();
+    return !tombstones->empty();
+  }
+
   [[nodiscard]] store::Answer<bool> purge(store::Sql& db, std::string_view key) const override {
     return purge_step(db, store::key_text(key), ring::slice_of(key));
   }

@@ -16,8 +16,8 @@
 namespace ringside::keys {
 namespace {
 
-// A key may ask for a longer interval if that delays no client of another key. Nobody is waiting for a write that
-// stores receipts, which record the deliveries that a key has handled.
+// A key may ask for a longer interval if no client of another key was waiting for this batch. No client waits for a write
+// that stores receipts, which record the deliveries that a key has handled.
 Duration commit_interval_after(const Batch& batch) {
   const auto is_receipt = [](const StoredResponsePtr& each) { return each->response == erased_response; };
   Duration interval = limits::commit_period;

@@ -61,8 +61,8 @@ class ResponseIds {
   // False: the key certainly has no unexpired response with this id.
   [[nodiscard]] bool may_have(RepeatId, WallTime now) const;
   void add(const ResponseId&, WallTime now);  // call for each response that this node stores
-  // True only if the key's row, including its unstored changes, has this receipt. It is certain to be true for the
-  // last few receipts that were given to add_receipt().
+  // True only if the key's row, including its unstored changes, has this receipt. Only the last few that were
+  // given to add_receipt() are known, and none after the row has been read again.
   [[nodiscard]] bool has_recent_receipt(RepeatId) const;
   void add_receipt(RepeatId);
   // Adds the ids from a listing that was made after the row reached version `since`. Does nothing if this

@@ -63,7 +63,8 @@ class MessageEffects final : public worker::TurnEffects::Helper {
     auto choice = message_choice(effect.subject(), effect.get("receiver").value_or(""));
     if (!choice) return turn_effects_.finish(choice.error());
     if_missing_ = effect.get("if_exists") == "true" ? IfMissing::ignored : IfMissing::refused;
-    edit_.change(edit_scope(), MessageEdit::Verb::cancel, std::move(*choice));
+    edit_.change(edit_scope(), MessageEdit::Verb::cancel, std::move(*choice),
+                 [this, syntax = effect.syntax](std::size_t most) { return later_ids(syntax, most); });
   }
 
   void cancel() override { edit_.cancel(); }
@@ -79,6 +80,18 @@ class MessageEffects final : public worker::TurnEffects::Helper {
     return {.key = turn_effects_.target().key,
             .turn = turn_effects_.target().transaction_id,
             .has_reserve = turn_effects_.target().is_delivery};
+  }
+
+  [[nodiscard]] std::vector<keys::RepeatId> later_ids(const api::EffectSyntax* syntax,
+                                                      std::size_t most) const {
+    std::vector<keys::RepeatId> ids;
+    for (const api::Effect& each : turn_effects_.later_effects()) {
+      if (ids.size() >= most) break;
+      if (each.syntax != syntax) continue;
+      if (const auto choice = message_choice(each.subject(), {}))
+        ids.insert(ids.end(), choice->handles.begin(), choice->handles.end());
+    }
+    return ids;
   }
 
   void on_edit_end(const MessageEdit::End& end) {

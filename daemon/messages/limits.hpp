@@ -8,6 +8,7 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/base/queue_names.hpp"
+#include "daemon/base/time.hpp"
 
 namespace ringside::limits {
 
@@ -42,17 +43,23 @@ inline constexpr std::size_t message_context_bytes = 1024;  // longest tracestat
 // Most messages that one turn sends, cancels or retries, and the total memory of those that it sends.
 inline constexpr std::size_t turn_messages = 10'000;
 inline constexpr std::size_t turn_message_bytes = 32 * 1024 * 1024;
-// Most messages of one key that can't be spilled to the store (model/spill.hpp), and their total memory. Among the
-// others, this many can be failing or paused before the rest of their queue waits for them.
+// Most messages of one key that can't be spilled to the store (model/spill.hpp), and their total memory.
 inline constexpr std::size_t outbox_messages = 2000;
 inline constexpr std::size_t outbox_bytes = 8 * 1024 * 1024;
-// An outbox spills a message if this many ordered ones to its receiver are resident, or ordered ones of its queue to
-// this many receivers. A delayed message spills if this many of any kind are resident.
+// When an outbox starts to spill. It keeps this many ordered messages for each receiver in memory, and this many receivers
+// for each queue. It only keeps a new delayed message while it has fewer than resident_delayed messages of any kind.
 inline constexpr std::size_t resident_per_receiver = 128, resident_per_queue = 256, resident_delayed = 32;
 // Once the spillable messages in memory reach either of these, each receiver or queue only gets refill_min at a time.
 // A refill also makes at most that many QueueChecks.
 inline constexpr std::size_t resident_messages = 1024, resident_bytes = 1024 * 1024, refill_min = 16;
+// Failing messages stay resident, and stop their queue's refills at this size or at outbox_messages. It is small enough for the key
+// to remain cacheable with the default state.memory.
+inline constexpr std::size_t resident_bytes_max = 2 * resident_bytes;
 inline constexpr std::size_t spilled_queues = 256;  // any further queues of an outbox share one spill list
+// The most that one step of a purge deletes after an erasure, because the requests of other keys may be waiting for it.
+inline constexpr std::int64_t purged_messages = 1000, purged_bytes = 4 * 1024 * 1024, purged_lists = 32;
+// How many messages can be made resident by id before the refills that are being read have to start again.
+inline constexpr std::size_t remembered_unspills = 256;
 // A turn that handles a message may exceed the limits of its outbox by this factor. Otherwise, handlers that send messages
 // would deadlock once the outboxes are full.
 inline constexpr std::size_t outbox_reserve_factor = 2;
@@ -61,8 +68,8 @@ inline constexpr std::size_t outbox_in_flight = 16;
 // A delivery is *unconfirmed* from the end of its turn until its receiver's change is stored, and the next one starts
 // meanwhile. These are the most such deliveries from one key to one receiver, and from one member.
 inline constexpr std::size_t receiver_unconfirmed = 32, member_unconfirmed = 256;
-inline constexpr auto backlog_commit_period =
-    4ms;  // replaces commit_period while only one backlog is being written
+// Replaces commit_period while only one backlog is being written.
+inline constexpr auto backlog_commit_period = 4ms;
 inline constexpr std::size_t receiver_in_flight = 8;  // most deliveries from one member to one key
 // Most concurrent deliveries to any one other member, and to all other members together.
 inline constexpr std::size_t member_in_flight = 128, members_in_flight = 256;

@@ -154,6 +154,25 @@ void cancel_on_dead_notices(std::span<const MessagePtr> chosen_dead_letters, con
   }
 }
 
+// The messages that a turn has made resident stay so if it fails, and many such turns could load a whole backlog.
+std::optional<api::Problem> refuse_unspilling_in_turn(const Outbox& outbox) {
+  if (outbox.messages.size() < 2 * limits::turn_messages && outbox.bytes < 2 * limits::turn_message_bytes)
+    return std::nullopt;
+  return api::Problem{
+      .code = api::Code::outbox_full,
+      .detail =
+          "too many of the key's messages are in memory, because this turn or failed ones have chosen them",
+      .remedy = "Cancel fewer messages in one turn, or cancel them outside of a turn."};
+}
+
+std::size_t spilled_messages_in(std::size_t bytes, const OutboxPtr& outbox) {
+  std::int64_t largest_average = 1;
+  if (outbox)
+    for (const SpillList& list : outbox->lists)
+      largest_average = std::max(largest_average, list.totals.bytes / list.totals.messages);
+  return bytes / static_cast<std::size_t>(largest_average);
+}
+
 }  // namespace
 
 void inherit_trace_context(MessageOptions& options, const http::RequestHead& head) {
@@ -289,10 +308,11 @@ std::optional<keys::Change> MessageEdit::change_for_send(const keys::StateSnapsh
 
 // --- cancellations and retries
 
-void MessageEdit::change(const Scope& scope, Verb verb, MessageChoice choice) {
+void MessageEdit::change(const Scope& scope, Verb verb, MessageChoice choice, LaterIds later_ids) {
   scope_ = scope;
   verb_ = verb;
   choice_ = std::move(choice);
+  later_ids_ = std::move(later_ids);
   has_unspilled_ = false;
   inspect_row();
 }
@@ -324,32 +344,55 @@ std::vector<MessagePtr> MessageEdit::chosen_in_memory(const OutboxPtr& outbox) c
   return chosen;
 }
 
+// Each refill makes a turn apply its earlier changes again, so its cancellations share one. An id that the last batch
+// didn't find starts no new batch, or a long list of missing ids would take quadratic time.
+MessageChoice MessageEdit::choice_to_unspill() const {
+  if (!later_ids_ || std::ranges::binary_search(last_batch_, choice_.handles.front())) return choice_;
+  MessageChoice all{.name = choice_.name, .handles = later_ids_(most_later_ids_)};
+  if (all.handles.empty()) return choice_;
+  all.handles.insert(all.handles.end(), choice_.handles.begin(), choice_.handles.end());
+  std::ranges::sort(all.handles);
+  all.handles.erase(std::unique(all.handles.begin(), all.handles.end()), all.handles.end());
+  return all;
+}
+
 // Makes the chosen messages resident if they are spilled. That happens outside of any turn, because it changes nothing
 // that the app can see. A turn that removed them from their lists would conflict with every refill. The first read
 // waits until everything that the key has spilled is in the store.
 void MessageEdit::unspill_chosen() {
-  const auto unspill = [this](Refill found) {
+  const auto unspill = [this](Refill found, std::vector<keys::RepeatId> ids) {
     const auto edit = [this, found = std::move(found)](const keys::StateSnapshot& snapshot) {
-      has_unspilled_ = found.messages.empty() || is_current(outbox_of(snapshot.parts), found);
-      return has_unspilled_ && !found.messages.empty()
-                 ? std::optional(keys::Change{.operations = keys::just(found)})
-                 : std::nullopt;
+      const OutboxPtr outbox = outbox_of(snapshot.parts);
+      has_unspilled_ = found.messages.empty() || is_current(outbox, found);
+      const bool applies = has_unspilled_ && !found.messages.empty();
+      refusal_ = applies && scope_.turn != 0 ? refuse_unspilling_in_turn(*outbox) : std::nullopt;
+      return applies && !refusal_ ? std::optional(keys::Change{.operations = keys::just(found)})
+                                  : std::nullopt;
     };
-    row_edit_.start(scope_.key, worker::RowEdit::Kind::change, edit,
-                    [this](const worker::RowEdit::End& end) { end ? inspect_row() : on_end_(end.error()); },
+    const auto then = [this, ids = std::move(ids)](const worker::RowEdit::End& end) {
+      if (!end || refusal_) return on_end_(end ? *refusal_ : end.error());
+      if (has_unspilled_ && ids.size() > choice_.handles.size()) last_batch_ = ids;
+      inspect_row();
+    };
+    row_edit_.start(scope_.key, worker::RowEdit::Kind::change, edit, then,
                     {.call = {.is_repeat = scope_.call.is_repeat}});
   };
   const auto query = [this, unspill](const worker::RowEdit::End& end) {
     if (!end) return on_end_(end.error());
+    const MessageChoice choice = choice_to_unspill();
     query_.run(
         scope_.key,
-        [key = std::string(scope_.key), choice = choice_](store::Store& store) {
+        [key = std::string(scope_.key), choice](store::Store& store) {
           return find_spilled(store, key, choice);
         },
-        unspill, keys::QueryKind::read);
+        [unspill, ids = choice.handles](Refill found) { unspill(std::move(found), ids); },
+        keys::QueryKind::read);
   };
-  row_edit_.start(scope_.key, worker::RowEdit::Kind::read,
-                  [](const keys::StateSnapshot&) { return std::optional<keys::Change>(); }, query,
+  const auto look = [this](const keys::StateSnapshot& snapshot) {
+    most_later_ids_ = spilled_messages_in(limits::outbox_bytes, outbox_of(snapshot.parts));
+    return std::optional<keys::Change>();
+  };
+  row_edit_.start(scope_.key, worker::RowEdit::Kind::read, look, query,
                   {.call = {.is_repeat = scope_.call.is_repeat}});
 }
 

@@ -54,8 +54,10 @@ class MessageEdit {
 
   // `repeat` comes from the call's Idempotency-Key; zero: it has none.
   void send(const Scope&, Message, keys::ValuePtr body, keys::RepeatId repeat = {});
-  // Cancels or retries the chosen messages.
-  void change(const Scope&, Verb, MessageChoice);
+  // Returns the ids that the next edits will choose, stopping once it has `most`.
+  using LaterIds = std::function<std::vector<keys::RepeatId>(std::size_t most)>;
+  // Cancels or retries the chosen messages. If they have to be fetched from a spill list, the later ones are too.
+  void change(const Scope&, Verb, MessageChoice, LaterIds = {});
   void cancel();  // `on_end` is not called
 
  private:
@@ -66,6 +68,7 @@ class MessageEdit {
   void fetch_staged_jobs(StagedSearch::Depth);
   [[nodiscard]] std::vector<MessagePtr> chosen_in_memory(const OutboxPtr&) const;
   [[nodiscard]] bool must_unspill(const keys::StateSnapshot&) const;
+  [[nodiscard]] MessageChoice choice_to_unspill() const;
   void unspill_chosen();
   void fetch_dead_letters();
   [[nodiscard]] bool are_staged_jobs_outdated(const keys::StateSnapshot&) const;
@@ -87,12 +90,15 @@ class MessageEdit {
   keys::RepeatId sent_id_;
   Verb verb_{};
   MessageChoice choice_;
-  std::optional<StagedJobs> staged_;     // those that the cancellation has found
-  bool needs_staged_jobs_ = false;       // the last edit needs staged jobs from the store
-  bool needs_dead_letters_ = false;      // the last edit needs dead letters from the store
-  bool needs_unspilling_ = false;        // the last edit lacks messages that may be spilled
-  bool has_unspilled_ = false;           // none of the chosen messages is spilled any more
-  std::optional<api::Problem> refusal_;  // why the last edit was rejected
+  LaterIds later_ids_;
+  std::size_t most_later_ids_ = 0;  // as many of the key's spilled messages as fit in limits::outbox_bytes
+  std::vector<keys::RepeatId> last_batch_;  // the last ids that were looked up together with later ones
+  std::optional<StagedJobs> staged_;        // those that the cancellation has found
+  bool needs_staged_jobs_ = false;          // the last edit needs staged jobs from the store
+  bool needs_dead_letters_ = false;         // the last edit needs dead letters from the store
+  bool needs_unspilling_ = false;           // the last edit lacks messages that may be spilled
+  bool has_unspilled_ = false;              // none of the chosen messages is spilled any more
+  std::optional<api::Problem> refusal_;     // why the last edit was rejected
   net::Timer restart_timer_{context_.timers, [this] { inspect_row(); }};
   worker::RowEdit row_edit_;
   worker::StoreQuery query_{context_, [this](api::Problem problem) { on_query_failure(std::move(problem)); }};

@@ -74,7 +74,11 @@ void Node::on_large_counts(std::function<void()> share) {
 
 std::optional<MessageCounts> Node::own_counts() {
   const std::lock_guard lock(counts_mutex_);
-  return borrowed_counts_ ? std::nullopt : std::optional(total_counts());
+  const auto is_old = [oldest = Clock::now() - limits::shared_counts_time](std::optional<Instant> at) {
+    return at && *at < oldest;
+  };
+  if (borrowed_counts_ || std::ranges::any_of(counted_at_, is_old)) return std::nullopt;
+  return total_counts();
 }
 
 // Small counts are cheap, and this member's own are more recent.
@@ -136,7 +140,7 @@ store::Answer<void> Node::poll(store::Sql* db, keys::ServerId server, const ring
   if (!ahead) return ahead.error();
   const std::lock_guard lock(counts_mutex_);
   if (!ahead->empty() && on_wrong_clock_) on_wrong_clock_(*ahead);
-  if (!is_borrowed) counts_[server] = *counts;
+  if (!is_borrowed) std::tie(counts_[server], counted_at_[server]) = std::pair(*counts, Clock::now());
   if (Clock::now() >= borrowed_until_ && !is_borrowed) borrowed_counts_.reset();
   publish_metrics_and_warnings(health);
   if (are_large(total_counts()) && on_large_counts_) on_large_counts_();

@@ -42,7 +42,7 @@ class Node final : public worker::FeatureNode, keys::StorePoll {
   // These four are for SharedCounts. The function is called on a store thread after each poll, while the counts are
   // large. Borrowed counts take the place of this member's own queries.
   void on_large_counts(std::function<void()>);
-  [[nodiscard]] std::optional<MessageCounts> own_counts();  // nullopt: they are borrowed
+  [[nodiscard]] std::optional<MessageCounts> own_counts();  // nullopt: they are borrowed, or too old to share
   void borrow_counts(const MessageCounts&);
   void stop_borrowing_counts();
 
@@ -73,6 +73,7 @@ class Node final : public worker::FeatureNode, keys::StorePoll {
   obs::StateMetrics& metrics_;
   std::mutex counts_mutex_;  // also guards the metrics, which allow only one writer at a time
   std::array<MessageCounts, keys::most_servers> counts_{};
+  std::array<std::optional<Instant>, keys::most_servers> counted_at_{};
   std::optional<MessageCounts> borrowed_counts_;  // shown until this member counts again
   Instant borrowed_until_ = Instant::min();
   std::function<void()> on_large_counts_;                         // guarded by counts_mutex_

@@ -373,6 +373,7 @@ void Scheduler::start_due_deliveries_soon() {
 }
 
 void Scheduler::start_due_deliveries() {
+  remove_succeeded_messages();
   const Now now = service_.now();
   if (on_idle_) {
     start_queued(now);  // delivers no more messages, but returns the permits of those that are waiting
@@ -705,6 +706,10 @@ void Scheduler::record_attempt_result(Delivery& delivery, const OwnResult& resul
     case DeliveryEnd::record_failure: return record_failure(delivery, result);
     case DeliveryEnd::remove: log_.record_success(message);
   }
+  if (message.receiver != due.key) {
+    succeeded_.push_back(&delivery);
+    return start_due_deliveries_soon();
+  }
   delivery.row.start(
       due.key, worker::RowEdit::Kind::change,
       [id = message.id](const keys::StateSnapshot&) { return keys::Change{.delivered = id}; },
@@ -712,6 +717,27 @@ void Scheduler::record_attempt_result(Delivery& delivery, const OwnResult& resul
         delivery.finish(end ? DueEnd::goes_on : DueEnd::failed);
       },
       {.awaits_store = false});
+}
+
+// Each change copies the outbox, and one commit often confirms many of its deliveries, so those are removed together.
+void Scheduler::remove_succeeded_messages() {
+  std::vector<Delivery*> all = std::exchange(succeeded_, {});
+  std::ranges::stable_sort(all, {}, [](const Delivery* each) -> std::string_view { return each->due.key; });
+  for (auto first = all.begin(); first != all.end();) {
+    Delivery& leader = **first;
+    const auto last =
+        std::find_if(first, all.end(), [&](const Delivery* each) { return each->due.key != leader.due.key; });
+    std::vector<Delivery*> of_key(std::exchange(first, last), last);
+    keys::Change change;
+    for (const Delivery* each : of_key) change.operations.add(Delivered{each->due.message->id});
+    leader.row.start(
+        leader.due.key, worker::RowEdit::Kind::change,
+        [change = std::move(change)](const keys::StateSnapshot&) { return change; },
+        [of_key = std::move(of_key)](const worker::RowEdit::End& end) {
+          for (Delivery* each : of_key) each->finish(end ? DueEnd::goes_on : DueEnd::failed);
+        },
+        {.awaits_store = false});
+  }
 }
 
 FailedAttempt Scheduler::failed_attempt(const Delivery& delivery, const OwnResult& result) const {

@@ -146,6 +146,7 @@ class Scheduler {
   [[nodiscard]] bool is_inherited(const Due&) const;  // was due before its key moved here
   void send_message(Delivery&);
   void record_attempt_result(Delivery&, const OwnResult&);
+  void remove_succeeded_messages();
   [[nodiscard]] FailedAttempt failed_attempt(const Delivery&, const OwnResult&) const;
   [[nodiscard]] Message after_attempt(const Delivery&, Message, const OwnResult&);
   void record_failure(Delivery&, const OwnResult&);
@@ -170,6 +171,7 @@ class Scheduler {
   std::size_t unconfirmed_ = 0;              // the deliveries with Due::is_unconfirmed
   std::deque<Delivery> deliveries_;          // grows to the peak number in flight
   std::vector<Delivery*> spare_deliveries_;  // the unused elements of deliveries_
+  std::vector<Delivery*> succeeded_;         // those to other keys whose messages have yet to be removed
   bool is_run_scheduled_ = false;
   std::function<void()> on_idle_;  // null: not draining
   std::list<worker::OwnCall> abort_calls_;

@@ -239,9 +239,14 @@ class DeliveryStage final : public worker::Stage, DeliveryGuard::Listener {
 // receipt, so the marker cannot blame a message that was only waiting or has already succeeded.
 class IsolatedRetryStage final : public worker::Stage {
  public:
-  IsolatedRetryStage(worker::HttpExchange& exchange, const keys::Turn& turn, const Node& node,
+  IsolatedRetryStage(worker::HttpExchange& exchange, worker::TurnStage& turn_stage, const Node& node,
                      JobSlotStage& slot)
-      : Stage(exchange), turn_(turn), node_(node), slot_(slot) {}
+      : Stage(exchange), turn_stage_(turn_stage), turn_(turn_stage.turn()), node_(node), slot_(slot) {}
+
+  worker::Next on_start() override {
+    turn_stage_.set_body_end_listener([this] { on_handler_end(); });
+    return worker::Next::go;
+  }
 
   // Called before an attempt goes to this member's app.
   worker::Next on_app() override {
@@ -279,12 +284,9 @@ class IsolatedRetryStage final : public worker::Stage {
                : worker::Next::go;
   }
 
-  // The next job can start before this one is stored. Otherwise the app would be idle during each commit, and commit
-  // batches would be small. A response of unknown length may mean that the handler is still running. An isolated retry
-  // keeps its slot, because it couldn't get one back from the deliveries that wait for it if it had to run again.
+  // Until a response of unknown length ends, the handler may still be running.
   worker::Next on_response(worker::Response& response) override {
-    if (!has_attempt_marker_ && (response.end || response.head.framing.kind == http::BodyKind::length))
-      slot_.release();
+    if (response.end || response.head.framing.kind == http::BodyKind::length) on_handler_end();
     return has_attempt_marker_ && Clock::now() > deadline_ ? answer(attempt_timeout_error())
                                                            : worker::Next::go;
   }
@@ -294,6 +296,13 @@ class IsolatedRetryStage final : public worker::Stage {
   }
 
  private:
+  // The next job can start before this one is stored. Otherwise the app would be idle during each commit, and commit
+  // batches would be small. An isolated retry keeps its slot, because it couldn't get one back from the deliveries that
+  // wait for it if it had to run again.
+  void on_handler_end() {
+    if (!has_attempt_marker_) slot_.release();
+  }
+
   // The sender has already checked for a paused path or queue, but the message may have waited a long time since then.
   // Alarms and reminders cannot be paused.
   [[nodiscard]] bool is_paused() const {
@@ -315,6 +324,7 @@ class IsolatedRetryStage final : public worker::Stage {
     act(forward::Proceed{forward::Proceed::From::limits});
   }
 
+  worker::TurnStage& turn_stage_;
   const keys::Turn& turn_;
   const Node& node_;
   JobSlotStage& slot_;

@@ -11,6 +11,9 @@
 //   4  the traceparent; tracestate; baggage; event
 //
 // The `number` column sorts a key's resident messages first, then the spilled ones, and then the dead letters.
+//
+// Erasing a key only marks its spill lists as erased, because they may have millions of rows. Queries ignore the rows of
+// such a list until they have been *purged*, which means deleted in small steps.
 #include "daemon/messages/tables.hpp"
 
 #include <algorithm>
@@ -54,7 +57,8 @@ const store::TableSchema message_table({
                 {"ringside_messages_list", "(key, slice, list, place, number) WHERE list > 0"},
                 {"ringside_messages_sequence", "(key, slice, sequence, place) WHERE sequence > 0"}},
 });
-constexpr int list_column = 14, message_columns = 17;
+constexpr int list_column = 14, place_column = 15;
+constexpr auto page_bytes = static_cast<std::int64_t>(limits::resident_bytes);
 
 // One SpillList per row.
 const store::TableSchema list_table({
@@ -70,6 +74,7 @@ const store::TableSchema list_table({
                 {"blocked", Type::number, store::Column::Update::always}},  // Totals::blocked_before
     .primary_key = {"key", "slice", "list"},
     .is_updated_often = true,
+    .outlives_erasure = true,
 });
 
 constexpr std::int64_t spilled_number_offset = first_dead_number / 2;
@@ -77,6 +82,22 @@ constexpr std::int64_t spilled_number_offset = first_dead_number / 2;
 const std::string is_resident_sql = "number < " + std::to_string(spilled_number_offset),
                   is_pending_sql = "number < " + std::to_string(first_dead_number),
                   is_dead_sql = "number >= " + std::to_string(first_dead_number);
+
+const std::string erased_kind = "3";  // in the column `kind`, after the values of SpillList::Kind
+
+// The condition that a row of ringside_messages, which the query calls `row`, isn't waiting to be purged.
+std::string is_live_sql(const std::string& row) {
+  return "NOT EXISTS (SELECT 1 FROM ringside_spill_lists AS erased WHERE " + store::in_shard_sql +
+         "erased.key = " + row + ".key AND erased.slice = " + row + ".slice AND erased.list = " + row +
+         ".list AND erased.kind = " + erased_kind + ")";
+}
+
+// The same for a query with the key in $1 and its slice in $2. Citus only picks one worker if the subquery names the slice too.
+std::string is_live_in_key_sql(const std::string& row) {
+  return "NOT EXISTS (SELECT 1 FROM ringside_spill_lists AS erased WHERE erased.key = $1 AND erased.slice = "
+         "$2 AND erased.list = " +
+         row + ".list AND erased.kind = " + erased_kind + ")";
+}
 
 std::string take_decoded_word(std::string_view& line) {
   return store::key_of(take_until(line, ' '));
@@ -230,7 +251,222 @@ const std::string own_messages_sql = " FROM ringside_messages AS own WHERE " + s
                                      "own.key = ringside_state.key AND own.slice = ringside_state.slice AND ";
 // The same for its spill lists, without a further condition.
 const std::string own_lists_sql = " FROM ringside_spill_lists AS lists WHERE " + store::in_shard_sql +
-                                  "lists.key = ringside_state.key AND lists.slice = ringside_state.slice";
+                                  "lists.key = ringside_state.key AND lists.slice = ringside_state.slice" +
+                                  " AND lists.kind <> " + erased_kind;
+
+// The rows of the list $3 from the place $4 on. That bound skips the index entries of deleted rows, which PostgreSQL
+// keeps until its next vacuum.
+const std::string list_rows_sql =
+    " FROM ringside_messages WHERE key = $1 AND slice = $2 AND list > 0 AND list = $3 AND place >= $4";
+
+// Deletes some rows of the key's erased lists. Returns true if none are left. Several members may do this at once.
+store::Answer<bool> purge_step(store::Sql& db, std::string_view encoded_key, std::int64_t slice) {
+  static const std::string
+      select_lists =
+          "SELECT list, first_place FROM ringside_spill_lists WHERE key = $1 AND slice = $2 AND kind = " +
+          erased_kind + " ORDER BY list LIMIT $3",
+      select_rows = "SELECT place, number, CAST(length(request) AS bigint)" + list_rows_sql +
+                    " ORDER BY place, number LIMIT $5",
+      remove_rows = "DELETE" + list_rows_sql + " AND (place, number) <= ($5, $6)",
+      advance =
+          "UPDATE ringside_spill_lists SET first_place = $1 WHERE key = $2 AND slice = $3 AND list = $4",
+      remove_list = list_table.erase + " AND list = $3";
+  std::vector<std::pair<std::int64_t, std::int64_t>> lists;
+  auto done =
+      db.select(select_lists, {encoded_key, slice, limits::purged_lists},
+                [&](const store::ResultRow& row) { lists.emplace_back(row.number(0), row.number(1)); });
+  if (!done) return std::move(done).error();
+  if (lists.empty()) return true;
+
+  std::vector<store::SqlCall> calls;
+  std::int64_t rows_left = limits::purged_messages, bytes_left = limits::purged_bytes;
+  const auto has_room = [&] { return rows_left > 0 && bytes_left > 0; };
+  for (const auto& [list, first_place] : lists) {
+    std::int64_t place = first_place, number = 0;
+    done = db.select(select_rows, {encoded_key, slice, list, first_place, rows_left},
+                     [&](const store::ResultRow& row) {
+                       if (!has_room()) return;
+                       place = row.number(0);
+                       number = row.number(1);
+                       bytes_left -= row.number(2);
+                       --rows_left;
+                     });
+    if (!done) return std::move(done).error();
+    calls.push_back({remove_rows, {encoded_key, slice, list, first_place, place, number}});
+    if (!has_room()) {
+      calls.push_back({advance, {place, encoded_key, slice, list}});
+      break;
+    }
+    calls.push_back({remove_list, {encoded_key, slice, list}});
+  }
+  if (done = db.modify(calls); !done) return std::move(done).error();
+  return false;
+}
+
+// Some of a key's spilled messages, in the order of their places.
+struct SpilledRange {
+  const std::string& sql;  // from FROM on, with the parameters $1 to $4
+  const char* order;       // exactly that of the index, or PostgreSQL may sort the whole backlog
+  std::int64_t id, first_place, last_place;
+  std::int64_t most_rows, most_bytes;  // the last message may exceed `most_bytes`
+};
+
+// Appends the range's messages to `found`, and returns the message after them, if any. The sizes are read first, because
+// a page of the largest bodies would be 64 MiB.
+store::Answer<MessagePtr> read_range(store::Sql& db, std::string_view key, const SpilledRange& range,
+                                     std::vector<SpilledMessage>& found) {
+  const std::string encoded = store::key_text(key);
+  const std::int64_t slice = ring::slice_of(key);
+  std::int64_t rows = 0, bytes = 0;
+  auto done = db.select(
+      "SELECT CAST(length(request) AS bigint)" + range.sql + " AND place <= $5 ORDER BY place LIMIT $6",
+      {encoded, slice, range.id, range.first_place, range.last_place, range.most_rows},
+      [&](const store::ResultRow& row) {
+        if (bytes < range.most_bytes) ++rows;
+        bytes += row.number(0);
+      });
+  MessagePtr next;
+  const auto add = [&](const store::ResultRow& row) {
+    if (rows-- > 0 && row.number(place_column) <= range.last_place)
+      found.push_back(spilled_from_row(row));
+    else if (!next)
+      next = spilled_from_row(row).message;
+  };
+  if (done)
+    done = db.select(
+        "SELECT " + message_table.column_names + range.sql + " ORDER BY " + range.order + " LIMIT $5",
+        {encoded, slice, range.id, range.first_place, rows + 1}, add);
+  if (!done) return std::move(done).error();
+  return next;
+}
+
+// Sets SpilledMessage::is_blocked in a page of a `queue` list. If a receiver's messages alternate between queues, that
+// would leave all but its first one blocked. So the page then gets the other lists' messages in between as well.
+//
+// The search for a receiver's first message in another list goes forwards, so it only passes rows of this page. Any
+// that the list has skipped come after the message that blocks them.
+store::Answer<void> check_other_lists(store::Sql& db, std::string_view key, const WantedPage& wanted,
+                                      std::vector<SpilledMessage>& page) {
+  static const std::string select_blockers =
+      "WITH page AS (SELECT sequence, max(place) AS last_place" + list_rows_sql +
+      " AND place <= $5 GROUP BY sequence) SELECT sequence, (SELECT place FROM ringside_messages AS earlier "
+      "WHERE earlier.key = $1 AND earlier.slice = $2 AND earlier.sequence > 0 AND earlier.sequence = "
+      "page.sequence AND earlier.place >= $6 AND earlier.place < page.last_place AND earlier.list <> $3 "
+      "AND " +
+      is_live_in_key_sql("earlier") + " ORDER BY place LIMIT 1) FROM page";
+  static const std::string sequence_rows =
+      " FROM ringside_messages AS own WHERE key = $1 AND slice = $2 AND sequence > 0 AND sequence = $3 AND "
+      "place >= $4 AND " +
+      is_live_in_key_sql("own");
+  struct Sequence {
+    std::int64_t blocker = 0;                      // the place of the first message that isn't in the page
+    std::int64_t free = 0, blocked = 0, last = 0;  // two counts and a place, of the page's messages
+  };
+  std::map<std::int64_t, Sequence> sequences;
+  auto done = db.select(select_blockers,
+                        {store::key_text(key), ring::slice_of(key), wanted.list, wanted.first_place,
+                         page.back().message->number, *wanted.others_first_place},
+                        [&](const store::ResultRow& row) {
+                          if (!row.is_null(1)) sequences[row.number(0)].blocker = row.number(1);
+                        });
+  if (!done) return done;
+  for (const SpilledMessage& each : page)
+    if (const auto at = sequences.find(sequence_of(*each.message)); at != sequences.end()) {
+      ++(each.message->number < at->second.blocker ? at->second.free : at->second.blocked);
+      at->second.last = each.message->number;
+    }
+
+  // A receiver whose first message is blocked may be waiting for a paused queue, which has to stay in the store.
+  const auto alternates = [](const auto& entry) {
+    return entry.second.free > 0 && std::cmp_greater_equal(entry.second.blocked, limits::refill_min);
+  };
+  const std::int64_t alternating = std::ranges::count_if(sequences, alternates);
+  for (auto& entry : sequences) {
+    if (!alternates(entry)) continue;
+    auto& [id, sequence] = entry;
+    std::vector<SpilledMessage> merged;
+    const auto next = read_range(db, key,
+                                 {sequence_rows, "place", id, sequence.blocker, sequence.last,
+                                  4 * sequence.blocked, page_bytes / alternating},
+                                 merged);
+    if (!next) return next.error();
+    std::erase_if(merged, [&](const SpilledMessage& each) { return each.list == wanted.list; });
+    sequence.blocker = *next ? (*next)->number : sequence.last + 1;
+    // A blocker must be in another list, because the messages behind it are only read again once it has left.
+    if (std::ranges::any_of(
+            page, [&](const SpilledMessage& each) { return each.message->number == sequence.blocker; }) &&
+        !merged.empty()) {
+      sequence.blocker = merged.back().message->number;
+      merged.pop_back();
+    }
+    page.insert(page.end(), merged.begin(), merged.end());
+  }
+  std::ranges::sort(page, {}, [](const SpilledMessage& each) { return each.message->number; });
+  for (SpilledMessage& each : page)
+    if (const auto at = sequences.find(sequence_of(*each.message)); at != sequences.end())
+      each.is_blocked = each.message->number >= at->second.blocker;
+  return {};
+}
+
+struct ListedRow {
+  KeyedMessage item;
+  bool is_live;
+};
+
+// Returns the scan's next `most` rows, sorted by key and Message::number. Unlike the column `number`, that doesn't
+// change in a refill, which therefore can't move a message behind the cursor.
+//
+// Reads only the start of `request`, which is enough for its first three lines. The query for a single key names its
+// slice, so that Citus needs only one worker.
+store::Answer<std::vector<ListedRow>> read_listed_rows(store::Sql& db, const MessageScan& scan, int most) {
+  const auto select = [&](const std::string& is_live) {
+    return "SELECT key, slice, number, id, name, receiver, substr(request, 1, 4096), due, every, failures, "
+           "failing_since, cause, queue, valid_from, list, CAST(CASE WHEN list = 0 OR " +
+           is_live + " THEN 1 ELSE 0 END AS bigint) FROM ringside_messages AS listed WHERE " +
+           (scan.only_failed ? "failures > 0 AND " : "");
+  };
+  std::vector<ListedRow> rows;
+  const auto add = [&](const store::ResultRow& row) {
+    const bool is_spilled = row.number(list_column) != 0;
+    rows.push_back({{store::key_of(row.text(0)),
+                     is_spilled ? spilled_from_row(row).message : message_from_row(row).message},
+                    row.number(list_column + 1) != 0});
+  };
+  const auto read_key = [&](std::string_view key, std::int64_t after) {
+    const std::string branch =
+        "SELECT * FROM (" + select(is_live_in_key_sql("listed")) + "key = $1 AND slice = $2 AND number > ";
+    return db.select(branch + "$3 AND " + is_resident_sql +
+                         " ORDER BY number LIMIT $4) AS resident UNION ALL " + branch +
+                         "$5 ORDER BY number LIMIT $4) AS others",
+                     {store::key_text(key), ring::slice_of(key), after, most,
+                      after < spilled_number_offset ? after + spilled_number_offset : after},
+                     add);
+  };
+
+  const std::string& first = !scan.key.empty()                     ? scan.key
+                             : scan.after.starts_with(scan.prefix) ? scan.after
+                                                                   : scan.prefix;
+  auto done = read_key(first, std::max<std::int64_t>(0, scan.after_number));
+  for (std::string last = first; done && scan.key.empty() && std::ssize(rows) < most;) {
+    done = db.select(
+        select(is_live_sql("listed")) + "key > $1 AND key < $2 ORDER BY key, slice, number LIMIT $3",
+        {store::key_text(last), store::key_text(scan.prefix) + "\x7f", most - std::ssize(rows)}, add);
+    if (!done || std::ssize(rows) < most) break;
+    // The limit may have cut off spilled messages of the last key that come before some of its resident ones.
+    last = rows.back().item.key;
+    std::erase_if(rows, [&](const ListedRow& each) { return each.item.key == last; });
+    done = read_key(last, 0);
+  }
+  if (!done) return std::move(done).error();
+  for (auto begin = rows.begin(); begin != rows.end();) {
+    const auto end = std::find_if(begin, rows.end(),
+                                  [&](const ListedRow& each) { return each.item.key != begin->item.key; });
+    std::ranges::sort(begin, end, {}, [](const ListedRow& each) { return each.item.message->number; });
+    begin = end;
+  }
+  if (std::ssize(rows) > most) rows.erase(rows.begin() + most, rows.end());
+  return rows;
+}
 
 class MessageTables final : public store::PartTables {
  public:
@@ -244,8 +480,10 @@ class MessageTables final : public store::PartTables {
                                             {"ringside_state_sends",
                                              "(slice, next_message, key) WHERE next_message > 0",
                                              store::Index::In::postgres}}},
-                    .tables = {&message_table, &list_table},
-                    .store_column = "paused"}) {}
+                    .tables = {&list_table, &message_table},  // copy_filter() needs this order
+                    .store_column = "paused",
+                    .has_own_erasure = true,
+                    .needs_purge = true}) {}
 
   // The value of the summary column that the constructor declares, in the key's row of ringside_state.
   [[nodiscard]] std::int64_t summarise(const keys::Part& part) const override {
@@ -258,8 +496,9 @@ class MessageTables final : public store::PartTables {
     static const std::string count_dead = "SELECT key, (SELECT count(*)" + own_messages_sql + is_dead_sql +
                                           "), (SELECT count(*)" + own_lists_sql +
                                           ") FROM ringside_state WHERE ",
-                             select_lists =
-                                 "SELECT " + list_table.column_names + " FROM ringside_spill_lists WHERE ",
+                             select_lists = "SELECT " + list_table.column_names +
+                                            " FROM ringside_spill_lists WHERE kind <> " + erased_kind +
+                                            " AND ",
                              select_pending = "SELECT " + message_table.column_names +
                                               " FROM ringside_messages WHERE " + is_resident_sql + " AND ";
     std::map<std::string, std::int64_t> dead;
@@ -307,7 +546,14 @@ class MessageTables final : public store::PartTables {
 
   // Turns the difference between the key's old and new data into SQL rows.
   void write(const keys::Write& write, store::PartRows& rows) const override {
-    const OutboxPtr before = outbox_of(write.had), after = outbox_of(write.row.parts);
+    static const std::array erasure{
+        message_table.erase + " AND " + is_resident_sql, message_table.erase + " AND " + is_dead_sql,
+        "UPDATE ringside_spill_lists SET kind = " + erased_kind +
+            ", name = '', first_place = 0 WHERE key = $1 AND slice = $2 AND kind <> " + erased_kind};
+    if (write.erases)
+      for (const std::string& each : erasure) rows.run(each);
+    const OutboxPtr before = write.erases ? nullptr : outbox_of(write.had),
+                    after = outbox_of(write.row.parts);
     for (const MessagePtr& each : only_in(before, after)) rows.remove_by_id(message_table, each->id);
     for (const MessagePtr& each : only_in(after, before)) insert_message(*each, rows);
     write_lists(before, after, rows);
@@ -317,6 +563,49 @@ class MessageTables final : public store::PartTables {
       rows.remove_by_id(message_table, each.id);
       if (each.message) insert_message(*each.message, rows);
     }
+  }
+
+  [[nodiscard]] store::Answer<bool> has_rows_to_purge(store::Sql& db, std::string_view key) const override {
+    bool found = false;
+    auto done = db.select(
+        "SELECT 1 FROM ringside_spill_lists WHERE key = $1 AND slice = $2 AND kind = " + erased_kind +
+            " LIMIT 1",
+        {store::key_text(key), ring::slice_of(key)}, [&](const store::ResultRow&) { found = true; });
+    if (!done) return std::move(done).error();
+    return found;
+  }
+
+  [[nodiscard]] store::Answer<bool> purge(store::Sql& db, std::string_view key) const override {
+    return purge_step(db, store::key_text(key), ring::slice_of(key));
+  }
+
+  // Purges the lists that no erasure is waiting for, one step at a time. Only keys with a backlog have any lists, so
+  // finding the erased ones doesn't need an index.
+  [[nodiscard]] store::Answer<bool> sweep(store::Sql& db, const ReadExpired& read) const override {
+    static const std::string select =
+        "SELECT expires, key, slice FROM (SELECT CAST(1 AS bigint) AS expires, key, slice FROM "
+        "ringside_spill_lists WHERE kind = " +
+        erased_kind + ") AS erased";
+    std::string encoded_key;
+    std::int64_t slice = 0;
+    auto done = read(select, [&](const store::ResultRow& row) {
+      encoded_key = row.text(1);
+      slice = row.number(2);
+    });
+    if (!done) return std::move(done).error();
+    if (encoded_key.empty()) return true;
+    const auto stepped = purge_step(db, encoded_key, slice);
+    return stepped ? store::Answer<bool>(false) : stepped;
+  }
+
+  // Leaves out erased lists and their messages.
+  [[nodiscard]] CopyFilter copy_filter(WallTime) const override {
+    return [erased = std::set<std::pair<std::string, std::int64_t>>()](const store::TableSchema& table,
+                                                                       store::CopiedRow& row) mutable {
+      const std::pair list(std::string(row.text("key")), row.number("list"));
+      if (&table == &list_table && std::to_string(row.number("kind")) == erased_kind) erased.insert(list);
+      return !erased.contains(list);
+    };
   }
 
   // Returns those of `ids` that are still in an outbox, so that their receivers keep recognising duplicates.
@@ -367,42 +656,28 @@ store::Answer<DeadMessages> find_dead(store::Sql& db, std::string_view key, cons
   return found;
 }
 
-// The lower bounds on `place` skip the index entries of deleted rows, which PostgreSQL keeps until its next vacuum.
 store::Answer<Refill> read_spilled(store::Sql& db, std::string_view key, const WantedPage& wanted) {
-  static const std::string
-      first_page = "SELECT " + message_table.column_names +
-                   " FROM ringside_messages WHERE key = $1 AND slice = $2 AND list > 0 AND list = $3 "
-                   "AND place >= $4 ORDER BY place, number LIMIT $5",
-      checked_page = "WITH page AS (" + first_page +
-                     ") SELECT page.*, (SELECT max(place) FROM ringside_messages AS earlier WHERE "
-                     "earlier.key = $1 AND earlier.slice = $2 AND earlier.sequence > 0 AND "
-                     "earlier.sequence = page.sequence AND earlier.place >= $6 AND earlier.place < "
-                     "page.place AND earlier.list <> $3) FROM page ORDER BY place",
-      // If the message itself is in the store, so are all earlier ones.
-      if_clear =
-          "SELECT id FROM ringside_messages WHERE key = $1 AND slice = $2 AND number = $3 AND (SELECT "
-          "max(place) FROM ringside_messages AS earlier WHERE earlier.key = $1 AND earlier.slice = $2 AND "
-          "earlier.sequence > 0 AND earlier.sequence = $4 AND earlier.place >= $5 AND earlier.place < $3) IS "
-          "NULL";
+  // If the message itself is in the store, so are all earlier ones.
+  static const std::string if_clear =
+      "SELECT id FROM ringside_messages WHERE key = $1 AND slice = $2 AND number = $3 AND (SELECT place FROM "
+      "ringside_messages AS earlier WHERE earlier.key = $1 AND earlier.slice = $2 AND earlier.sequence > 0 "
+      "AND earlier.sequence = $4 AND earlier.place >= $5 AND earlier.place < $3 AND " +
+      is_live_in_key_sql("earlier") + " ORDER BY place DESC LIMIT 1) IS NULL";
   const std::string encoded = store::key_text(key);
-  const std::int64_t slice = ring::slice_of(key), rows = wanted.size + 1;
+  const std::int64_t slice = ring::slice_of(key);
   Refill page{.list = wanted.list};
-  const auto add = [&](const store::ResultRow& row) {
-    SpilledMessage spilled = spilled_from_row(row);
-    spilled.is_blocked = wanted.others_first_place && !row.is_null(message_columns);
-    if (std::ssize(page.messages) < wanted.size && spilled.message->number <= wanted.last_number)
-      page.messages.push_back(std::move(spilled));
-    else if (!page.next)
-      page.next = spilled.message;
-  };
   auto done = read_version(db, key, page.since);
   page.since = std::min(page.since, wanted.since);
-  if (done && wanted.others_first_place)
-    done =
-        db.select(checked_page,
-                  {encoded, slice, wanted.list, wanted.first_place, rows, *wanted.others_first_place}, add);
-  else if (done && wanted.list != 0)
-    done = db.select(first_page, {encoded, slice, wanted.list, wanted.first_place, rows}, add);
+  if (done && wanted.list != 0) {
+    const auto next = read_range(db, key,
+                                 {list_rows_sql, "place, number", wanted.list, wanted.first_place,
+                                  wanted.last_place, wanted.size, page_bytes},
+                                 page.messages);
+    if (!next) return next.error();
+    page.next = *next;
+  }
+  if (done && wanted.others_first_place && !page.messages.empty())
+    done = check_other_lists(db, key, wanted, page.messages);
   for (const MessagePtr& each : wanted.to_check) {
     QueueCheck& result = page.checked.emplace_back(each->id, QueueCheck::blocked).second;
     const auto on_row = [&](const store::ResultRow& row) {
@@ -418,7 +693,9 @@ store::Answer<Refill> read_spilled(store::Sql& db, std::string_view key, const W
 
 // The query names only the ids, because with the key as well a planner might choose to scan the key's whole backlog.
 store::Answer<Refill> find_spilled(store::Sql& db, std::string_view key, const MessageChoice& choice) {
-  static const std::string select = "SELECT " + message_table.column_names + " FROM ringside_messages WHERE ";
+  static const std::string select = "SELECT " + message_table.column_names +
+                                    " FROM ringside_messages WHERE " + is_live_sql("ringside_messages") +
+                                    " AND ";
   std::vector<keys::RepeatId> ids = choice.handles;
   std::erase_if(ids, [&](keys::RepeatId id) { return keys::sender_slice(id) != ring::slice_of(key); });
   Refill found;
@@ -495,8 +772,8 @@ store::Answer<std::vector<QueueDepth>> count_queues(store::Sql& db, const QueueS
       "SELECT queue, count(*) FILTER (WHERE due > 0 AND due <= $1), count(*) FILTER (WHERE due > $1), "
       "count(*) FILTER (WHERE due = 0), count(*) FILTER (WHERE due > 0 AND failures > 0), min(nullif(due, "
       "0)) "
-      "FROM ringside_messages WHERE queue > $2 AND queue >= $3 AND queue < $4 GROUP BY queue ORDER BY queue "
-      "LIMIT $5",
+      "FROM ringside_messages WHERE queue > $2 AND queue >= $3 AND queue < $4 AND " +
+          is_live_sql("ringside_messages") + " GROUP BY queue ORDER BY queue LIMIT $5",
       {store::millis(now), store::key_text(scan.after), prefix, prefix + "\x7f", scan.most},
       [&](const store::ResultRow& row) {
         depths.push_back({store::key_of(row.text(0)), row.number(1), row.number(2), row.number(3),
@@ -528,29 +805,21 @@ store::Answer<void> set_paused(store::Sql& db, std::string_view pattern, bool is
   return store::Failure{"another change of ringside_store came at the same time; try again"};
 }
 
-// Reads only the start of `request`, which is enough for its first three lines. Listing a single key names
-// its slice, so that Citus needs only one worker.
+// Usually `most` rows are enough. If the filter rejects some, we try again with limits::state_list_rows.
 store::Answer<store::Page<KeyedMessage>> list_messages(store::Sql& db, const MessageScan& scan, int most) {
-  const bool is_of_key = !scan.key.empty();
-  const std::string sql =
-      "SELECT key, slice, number, id, name, receiver, substr(request, 1, 4096), due, every, failures, "
-      "failing_since, cause, queue, valid_from FROM ringside_messages WHERE " +
-      std::string(is_of_key ? "key = $1 AND slice = $2 AND number > $3"
-                            : "(key, slice, number) > ($1, $2, $3)") +
-      " AND key < $4 " + (scan.only_failed ? "AND failures > 0 " : "") +
-      "ORDER BY key, slice, number LIMIT $5";
-  const std::string& first = is_of_key                             ? scan.key
-                             : scan.after.starts_with(scan.prefix) ? scan.after
-                                                                   : scan.prefix;
-  const auto read = [&](int rows, const store::OnRow& on_row) {
-    return db.select(sql,
-                     {store::key_text(first), ring::slice_of(first), scan.after_number,
-                      store::key_text(scan.prefix) + "\x7f", rows},
-                     on_row);
-  };
-  return store::read_page(most, read, message_from_row, [&](const store::ResultRow& row) {
-    return scan.has(*message_from_row(row).message);
-  });
+  for (int wanted = most;; wanted = limits::state_list_rows) {
+    const auto rows = read_listed_rows(db, scan, wanted);
+    if (!rows) return rows.error();
+    store::Page<KeyedMessage> page;
+    int count = 0;
+    for (const auto& [item, is_live] : *rows) {
+      if (is_live && scan.has(*item.message)) page.items.push_back(item);
+      if (++count < wanted && std::ssize(page.items) < most) continue;
+      page.last = item;
+      break;
+    }
+    if (!page.last || std::ssize(page.items) == most || wanted >= limits::state_list_rows) return page;
+  }
 }
 
 }  // namespace ringside::messages

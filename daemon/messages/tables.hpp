@@ -51,7 +51,7 @@ struct DeadMessages {
 // Returns the key's matching dead letters, at most limits::chosen_messages + 1 of them.
 [[nodiscard]] store::Answer<DeadMessages> find_dead(store::Sql&, std::string_view key, const MessageChoice&);
 
-// Returns the first page of one of the key's spill lists.
+// Returns the wanted page of one of the key's spill lists.
 [[nodiscard]] store::Answer<Refill> read_spilled(store::Sql&, std::string_view key, const WantedPage&);
 // Returns those of the key's spilled messages that the choice names by their ids.
 [[nodiscard]] store::Answer<Refill> find_spilled(store::Sql&, std::string_view key, const MessageChoice&);

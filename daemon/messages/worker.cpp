@@ -31,7 +31,7 @@ void Worker::choose_stages(worker::FeatureStages& stages) {
   stages.add<DeliveryStage>(before_turn, stages.turn_stage(), slot, deliveries);  // also at the sender
   stages.add<OrderStage>(in_turn, stages.turn_stage());
   stages.add<ScheduleStage>(in_turn);
-  stages.add<IsolatedRetryStage>(in_turn, turn, node, slot);
+  stages.add<IsolatedRetryStage>(in_turn, stages.turn_stage(), node, slot);
 }
 
 // The messages that a turn sends continue the turn's own span, rather than that of the call that sent them.

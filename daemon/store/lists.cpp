@@ -66,10 +66,10 @@ Answer<Page<ListedKey>> SqlStore::list(std::string_view prefix, std::string_view
   sql += " FROM ringside_state" + KeyRange::sql("key");
   const KeyRange range(prefix, after);
   // A list that includes expired values is for erasure, so it also needs the keys whose only rows were written by
-  // apps. Those are read first, because a commit may move them to the other tables at any time.
+  // apps or have yet to be purged. Those are read first, because a commit may move them to the other tables at any time.
   std::vector<std::string> written;
   for (const TableSchema* table : schema_.tables) {
-    if (now != WallTime() || !table->is_written_by_apps) continue;
+    if (now != WallTime() || !(table->is_written_by_apps || table->outlives_erasure)) continue;
     const std::string keys_sql = "SELECT key FROM " + std::string(table->name) + KeyRange::sql("key");
     auto done = select(keys_sql, {range.from, range.until, most},
                        [&](const ResultRow& row) { written.emplace_back(row.text(0)); });

@@ -163,6 +163,8 @@ class PartTables : public PartDeclaration {
     return std::set<keys::RepeatId>();
   }
 
+  // Whether purge() has anything to do. Only reads, and is quick.
+  [[nodiscard]] virtual Answer<bool> has_rows_to_purge(Sql&, std::string_view /*key*/) const { return false; }
   // Removes some of the key's rows that write() has marked as deleted, few enough not to delay other keys.
   // Returns true if none are left. An erasure doesn't respond until then.
   [[nodiscard]] virtual Answer<bool> purge(Sql&, std::string_view /*key*/) const { return true; }

@@ -242,7 +242,8 @@ class Postgres final : public SqlStore {
 
   Answer<void> select_of_ids(const std::string& sql, std::span<const keys::RepeatId> ids,
                              const OnRow& on_row) override {
-    return run_query(sql + session_.slice_condition() + "id = ANY($2)", id_parameters(ids), on_row);
+    return run_query(session_.with_slice_condition(sql) + session_.slice_condition() + "id = ANY($2)",
+                     id_parameters(ids), on_row);
   }
 
   // Runs the query on each shard that holds any of these slices.

@@ -77,7 +77,7 @@ using OnRow = std::function<void(const ResultRow&)>;
 std::string key_text(std::string_view key);
 std::string key_of(std::string_view text);
 
-// Put this after the WHERE of a correlated subquery in select_of_keys(), select_in() or keys::AlarmScan::label. On Citus it
+// Put this after the WHERE of a correlated subquery in select_of_keys(), select_of_ids(), select_in() or keys::AlarmScan::label. On Citus it
 // becomes the condition for the shard. Citus sends a statement to all shards unless each of its tables has that condition,
 // and the statement then fails whenever any worker is down.
 inline const std::string in_shard_sql = "/* in shard */ ";

@@ -49,6 +49,8 @@ struct TableDeclaration {
   bool is_updated_often = false;
   // Apps insert rows in their own transactions, which may stay open for long. So we never lock out its writers.
   bool is_written_by_apps = false;
+  bool outlives_erasure =
+      false;  // it has rows until the erased key is purged, although the key's own row shows nothing
 };
 
 // The text of an INSERT statement, without its rows. The first two columns are `key` and `slice`.

@@ -107,7 +107,8 @@ class Apps:
                     status, fields, *rest = result if isinstance(result, tuple) else (result or 200, {})
                     body = rest[0] if rest else b""
                     lines = "".join(f"{name}: {value}\r\n" for name, value in fields.items())
-                    self.wfile.write(f"HTTP/1.1 {status} -\r\n{lines}Content-Length: {len(body)}\r\n\r\n".encode("latin-1") + body)
+                    length = "" if "Transfer-Encoding" in fields else f"Content-Length: {len(body)}\r\n"
+                    self.wfile.write(f"HTTP/1.1 {status} -\r\n{lines}{length}\r\n".encode("latin-1") + body)
 
             do_HEAD = do_POST = do_GET
 

@@ -216,6 +216,9 @@ class Judge {
       const Operation& message = operation_of(*run);
       if (message.kind != Operation::Kind::message || !is_committed(message.parent)) continue;
       if (message.began > history_.run(message.parent).span.end) continue;  // it may be stored on its own
+      // The member that replaces a message can't know that another owner of the outbox is still delivering it.
+      if (message.may_be_replaced && history_.has_failure_of_members({message.began, run->span.end}))
+        continue;
       const std::string& sender = operation_of(history_.run(message.parent)).key;
       const std::pair sent(positions_[message.parent], message.id);
       if (std::exchange(last[sender], sent) > sent)

@@ -19,7 +19,7 @@ bool Call::has_failed() const {
     return response.status != 200 && response.body.find("no app in the cluster has") == std::string::npos;
   if (response.status == 404)
     return !is("GET /v1/state/") && !is("GET /v1/stream/") && !is("GET /v1/items/") &&
-           !is("GET /v1/steps/") && !is("DELETE /v1/messages/") && !is("DELETE /v1/pauses/");
+           !is("GET /v1/steps/") && !is("DELETE /v1/messages/") && !is("DELETE /v1/pauses");
   if (response.status == 412) return !is("PUT /v1/state/");
   return response.fields.contains("ringside-error");
 }

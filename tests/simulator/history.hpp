@@ -71,8 +71,9 @@ struct Operation {
   Duration delay{}, period{};  // of a message
   // What the sender of a message has been told. The message of a turn also needs the commit of that turn.
   enum class Promise : std::uint8_t { none, arrives, never_arrives } promise = Promise::none;
-  bool may_fail = false;   // as in Call
-  bool has_rival = false;  // who changes the row without being a member
+  bool may_fail = false;         // as in Call
+  bool may_be_replaced = false;  // a later message has the same name
+  bool has_rival = false;        // who changes the row without being a member
   Id id = 0;
   Time began{};
 };

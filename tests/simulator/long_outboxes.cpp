@@ -14,9 +14,11 @@ class LongOutboxWork final : public FeatureWork {
 
   void begin_load() override {
     if (!plan_.has(Work::long_outboxes)) return;
-    for (const auto story : {&LongOutboxWork::drain_backlog, &LongOutboxWork::lose_commits,
-                             &LongOutboxWork::fan_out, &LongOutboxWork::delay_many,
-                             &LongOutboxWork::delay_ever_less, &LongOutboxWork::replace_unconfirmed})
+    for (const auto story :
+         {&LongOutboxWork::drain_backlog, &LongOutboxWork::lose_commits, &LongOutboxWork::fan_out,
+          &LongOutboxWork::delay_many, &LongOutboxWork::delay_ever_less, &LongOutboxWork::replace_unconfirmed,
+          &LongOutboxWork::share_limited_queue, &LongOutboxWork::cancel_resident,
+          &LongOutboxWork::delay_behind_lookups})
       begin_at(Plan::load_begins + between(rng_, 0s, 15s), story);
     if (rng_.chance(1, 2))
       begin_at(Plan::load_begins + between(rng_, 0s, 15s), &LongOutboxWork::pause_fan_out);
@@ -33,6 +35,7 @@ class LongOutboxWork final : public FeatureWork {
     std::string receiver, queue;
     bool is_named = false;
     std::string shared_name{};  // if set, a later message may replace this one
+    bool is_cancelled = false;  // by the same turn, just before it sends its next named message that isn't
   };
 
   void begin_at(Time at, void (LongOutboxWork::*story)(const std::string&)) {
@@ -63,15 +66,25 @@ class LongOutboxWork final : public FeatureWork {
   // Returns whether the turn is known to be stored.
   bool send_in_turn(const std::string& key, std::vector<Send> sends, bool loses_commits = false) {
     const auto add_effects = [this, sends = std::move(sends), loses_commits](Handler& handler) {
+      std::vector<std::string> cancellations;
       for (const Send& each : sends) {
+        if (each.is_named && !each.is_cancelled)
+          for (const std::string& effect : std::exchange(cancellations, {})) handler.add_effect(effect);
         const Script script{.takes = between(rng_, 0s, 2ms), .failing_runs = rng_.chance(1, 100) ? 1 : 0};
         Operation& message = history_.add({Operation::Kind::message, each.receiver, script, handler.run()});
         if (each.shared_name.empty()) message.promise = Operation::Promise::arrives;
+        if (each.is_cancelled) message.promise = Operation::Promise::never_arrives;
         message.may_fail = loses_commits;
+        message.may_be_replaced = !each.shared_name.empty();
         const std::string id = std::to_string(message.id);
         const std::string name = each.is_named ? "n" + id : each.shared_name;
-        handler.add_effect(R"({"send":")" + each.receiver + R"(","path":"/)" + each.queue + "/" + id +
+        const bool is_limited = each.queue.starts_with("few:");
+        handler.add_effect(R"({"send":")" + each.receiver + R"(","path":"/)" +
+                           (is_limited ? "limited" : each.queue) + "/" + id +
+                           (is_limited ? R"(","queue":")" + each.queue : "") +
                            (name.empty() ? "" : R"(","name":")" + name) + R"("})");
+        if (each.is_cancelled)
+          cancellations.push_back(R"({"cancel":")" + name + R"(","receiver":")" + each.receiver + R"("})");
       }
       return true;
     };
@@ -105,15 +118,34 @@ class LongOutboxWork final : public FeatureWork {
   void lose_commits(const std::string& key) {
     for (const std::string& receiver : {key + "-to", key}) {
       send_in_turn(key, std::vector<Send>(60, {receiver, "backlog"}), true);
-      for (int i = 0; i < 2; ++i) {
-        cluster_.server().await_statement(receiver, 2s);
-        cluster_.server().await_statement(receiver, 2s);
-        cluster_.server().obstacles[receiver] = keys::Obstacle::rejected;
-        cluster_.server().await_statement(receiver, 100ms);
-        cluster_.server().obstacles.erase(receiver);
-        sleep(300ms);
-      }
+      for (int i = 0; i < 2; ++i, sleep(300ms)) reject_one_commit(receiver);
     }
+  }
+
+  void reject_one_commit(const std::string& key) {
+    cluster_.server().await_statement(key, 2s);
+    cluster_.server().await_statement(key, 2s);
+    cluster_.server().obstacles[key] = keys::Obstacle::rejected;
+    cluster_.server().await_statement(key, 100ms);
+    cluster_.server().obstacles.erase(key);
+  }
+
+  // Senders on one member park their messages behind each other's, while the commits of their predecessors are lost.
+  void share_limited_queue(const std::string& key) {
+    const Send send{key + "-to", "few:" + key};
+    for (int i = 0; i < 5; ++i)
+      clients_.start([this, send, sender = key + "-" + std::to_string(i)] {
+        send_in_turn(sender, std::vector<Send>(12, send), true);
+      });
+    for (int i = 0; i < 4; ++i) reject_one_commit(send.receiver);
+  }
+
+  // A new message finds none of its receiver's in memory, and must still wait for the spilled ones.
+  void cancel_resident(const std::string& key) {
+    const Send plain{key + "-to", "backlog"};
+    std::vector<Send> sends(limits::resident_per_receiver, {plain.receiver, plain.queue, true, {}, true});
+    sends.insert(sends.end(), {plain, plain, {key + "-other", plain.queue, true}, plain});
+    send_in_turn(key, std::move(sends));
   }
 
   // The first message stays unconfirmed while its receiver's row is locked, so it could still run after its replacement.
@@ -188,12 +220,37 @@ class LongOutboxWork final : public FeatureWork {
     watch_spilled_rows(key);
   }
 
-  void cancel(Operation& message, const Call& sent) {
+  // Lookups of a missing id hold up a refill's query, so that a sooner message is stored after its page was chosen.
+  void delay_behind_lookups(const std::string& key) {
+    const auto add = [this, key](Duration delay) -> Operation& {
+      return history_.add({.kind = Operation::Kind::message, .key = key, .delay = delay});
+    };
+    const auto send = [this](Operation& message) -> const Call& {
+      return clients_.send(message, {{"ringside-queue", "later"}});
+    };
+    for (std::size_t i = 0; i <= limits::resident_delayed; ++i) send(add(12s));
+    Operation& missing = add(15s);
+    const Call& sent = send(missing);
+    if (!sent.response.is_success()) return;
+    cancel(missing, sent);
+    for (int round = 0; round < 2; ++round, sleep(1500ms)) {
+      for (int i = 0; i < 16; ++i)
+        clients_.start([this, key, path = path_of(key, sent)] { clients_.call({key}, {"DELETE", path}); });
+      sleep(between(rng_, 0s, 2 * plan_.store_latency));
+      for (const Duration delay : {900ms, 300ms}) send(add(delay));
+    }
+    watch_spilled_rows(key);
+  }
+
+  static std::string path_of(const std::string& key, const Call& sent) {
     constexpr std::string_view name = R"("id":")";
-    const std::string id = sent.response.body.substr(sent.response.body.find(name) + name.size(), 32);
+    return "/v1/messages/" + key + "/" +
+           sent.response.body.substr(sent.response.body.find(name) + name.size(), 32);
+  }
+
+  void cancel(Operation& message, const Call& sent) {
     message.promise = Operation::Promise::none;
-    const Call& cancelled =
-        clients_.call({message.key}, {"DELETE", "/v1/messages/" + message.key + "/" + id});
+    const Call& cancelled = clients_.call({message.key}, {"DELETE", path_of(message.key, sent)});
     if (now() >= message.began + message.delay - clock_error(history_, cancelled.span)) return;
     if (cancelled.response.is_success()) message.promise = Operation::Promise::never_arrives;
     if (cancelled.response.status == 404 && history_.is_calm({message.began, now()}))

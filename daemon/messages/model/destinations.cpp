@@ -43,7 +43,13 @@ Destinations::Taken Destinations::take_first_place(Due& due) {
   if (due.is_first_for_receiver) return Taken::all;
   if (is_full(first_places_, flow)) return Taken::too_many_wait;
   ++waiting_;
-  first_places_.push(flow, {.key = due.key, .queue = due.queue, .message = due.message, .is_parked = true});
+  // Its predecessor's commit may be lost while it waits, so the receiver must still check the order.
+  first_places_.push(flow, {.key = due.key,
+                            .queue = due.queue,
+                            .message = due.message,
+                            .is_parked = true,
+                            .has_others = due.has_others,
+                            .after = due.after});
   return Taken::waits;
 }
 

@@ -16,6 +16,16 @@ std::int64_t dead_number(keys::RepeatId id) {
   return first_dead_number | static_cast<std::int64_t>(id.low >> 2 ^ id.high >> 2);
 }
 
+void HandleSet::remove(const Message& message) {
+  for (auto [at, end] = by_low_.equal_range(message.handle().low); at != end;)
+    at = message.has_handle(at->second) ? by_low_.erase(at) : std::next(at);
+}
+
+bool HandleSet::has(const Message& message) const {
+  const auto [first, end] = by_low_.equal_range(message.handle().low);
+  return std::any_of(first, end, [&](const auto& each) { return message.has_handle(each.second); });
+}
+
 OutboxPtr Outbox::seal(std::unique_ptr<Outbox> outbox) {
   if (outbox->undelivered() == 0 && outbox->dead_changes.empty() && outbox->spill_log.empty()) return nullptr;
   if (std::exchange(outbox->is_index_stale_, false)) outbox->build_index();
@@ -30,6 +40,7 @@ void Outbox::build_index() {
   boost::unordered_flat_map<std::string_view, Sequence, TextHash> sequences;
   for (const SpillList& list : lists)
     if (list.kind == SpillList::Kind::receiver) sequences[list.name].list = &list;
+  if (messages.size() > 1) sequences.reserve(messages.size());
   const auto is_first = [&](std::uint32_t index) {
     const Message& message = *messages[index];
     if (messages.size() == 1 && lists.empty()) return true;  // saves an allocation
@@ -41,6 +52,7 @@ void Outbox::build_index() {
     return !predecessor && !may_have_spilled_before(message);
   };
 
+  has_one_queue_ = !messages.empty() && !messages.front()->queue.starts_with(own_queue_prefix);
   bytes = 0;
   spillable_ = unspillable_ = {};
   ready_.clear();
@@ -49,6 +61,7 @@ void Outbox::build_index() {
   ahead_of_list_.assign(lists.size(), 0);
   for (std::uint32_t index = 0; index < messages.size(); ++index) {
     const Message* const message = messages[index].get();
+    has_one_queue_ = has_one_queue_ && message->queue == messages.front()->queue;
     bytes += message->bytes();
     if (message->options().event.empty()) (is_spillable(*message) ? spillable_ : unspillable_).add(*message);
     if (!message->keeps_order || is_first(index)) ready_.push_back(index);
@@ -72,16 +85,39 @@ OutboxPtr Outbox::with(const OutboxPtr& before, std::span<const MessageChange> c
                        keys::Version version) {
   auto outbox = before ? std::make_unique<Outbox>(*before) : std::make_unique<Outbox>();
   if (!before) outbox->last_dead_removal = outbox->last_spill_removal = version;
-  for (const MessageChange& change : changes) outbox->apply(change, now, version);
+  // Removals are collected, and share one pass over the messages. Only a plain new message may be added in between.
+  HandleSet removed;
+  for (const MessageChange& change : changes) {
+    if (!change.message && !change.dead_since) {
+      outbox->unspill_if_new(change.id, version);
+      removed.add(change.id);
+      continue;
+    }
+    if (change.id || !is_spillable(*change.message)) outbox->remove_all(std::exchange(removed, {}));
+    outbox->apply(change, now, version);
+  }
+  outbox->remove_all(std::move(removed));
   return seal(std::move(outbox));
 }
 
-OutboxPtr Outbox::after_delivery(const OutboxPtr& before, const Message& message, WallTime now,
-                                 keys::Version version, keys::Version stored) {
-  auto outbox = std::make_unique<Outbox>(*before);
+void Outbox::remove_all(HandleSet handles) {
+  if (handles.empty()) return;
+  is_index_stale_ = true;
+  std::erase_if(messages, [&](const MessagePtr& each) { return handles.has(*each); });
+}
+
+OutboxPtr Outbox::after_deliveries(const OutboxPtr& before, std::span<const Delivered> deliveries,
+                                   WallTime now, keys::Version version, keys::Version stored) {
+  std::unique_ptr<Outbox> outbox;
+  for (const auto& [id] : deliveries) {
+    const MessagePtr message = find_message(before, id);
+    if (!message) continue;
+    if (!outbox) outbox = std::make_unique<Outbox>(*before);
+    outbox->delivered_.emplace_back(id, version);
+    outbox->apply({message->handle(), message->next_repetition(now)}, now, version);
+  }
+  if (!outbox) return before;
   std::erase_if(outbox->delivered_, [stored](const auto& each) { return each.second <= stored; });
-  outbox->delivered_.emplace_back(message.id, version);
-  outbox->apply({message.handle(), message.next_repetition(now)}, now, version);
   return seal(std::move(outbox));
 }
 
@@ -106,7 +142,8 @@ std::int64_t Outbox::undelivered() const {
 
 std::size_t Outbox::cached_bytes() const {
   constexpr std::size_t message_overhead = 96;  // its pointers and allocations
-  return bytes + message_overhead * messages.size() + spill_log.bytes() + sizeof(SpillList) * lists.size();
+  return bytes + message_overhead * messages.size() + spill_log.bytes() + sizeof(SpillList) * lists.size() +
+         sizeof(keys::RepeatId) * unspilled_.size();
 }
 
 // No client waits for the commits of a draining backlog, so each can cover more deliveries.
@@ -316,19 +353,18 @@ Room room_for(const OutboxPtr& outbox, std::span<const MessageChange> changes, s
 }
 
 bool can_remove_all(const OutboxPtr& outbox, std::span<const MessageChange> changes) {
-  return std::ranges::all_of(changes, [&](const MessageChange& change) {
-    if (change.id == alarm_id(keys::time_of(change.id))) return true;
-    if (change.dead_since) return outbox && outbox->last_dead_removal <= *change.dead_since;
-    const auto is_removed_message = [&change](const auto& message) {
-      return message && message->has_handle(change.id);
-    };
-    return change.message || std::ranges::any_of(messages_of(outbox), is_removed_message) ||
-           std::ranges::any_of(changes,
-                               [&](const MessageChange& each) {
-                                 return (!each.id || each.dead_since) && is_removed_message(each.message);
-                               }) ||
-           std::ranges::any_of(spilled_in_turn(outbox), is_removed_message);
-  });
+  HandleSet missing;
+  for (const MessageChange& change : changes) {
+    if (change.id == alarm_id(keys::time_of(change.id))) continue;
+    if (change.dead_since && !(outbox && outbox->last_dead_removal <= *change.dead_since)) return false;
+    if (!change.dead_since && !change.message) missing.add(change.id);
+  }
+  if (missing.empty()) return true;
+  for (const MessagePtr& each : messages_of(outbox)) missing.remove(*each);
+  for (const MessageChange& each : changes)
+    if ((!each.id || each.dead_since) && each.message) missing.remove(*each.message);
+  for (const MessagePtr& each : spilled_in_turn(outbox)) missing.remove(*each);
+  return missing.empty();
 }
 
 std::vector<MessagePtr> only_in(const OutboxPtr& some, const OutboxPtr& others) {

@@ -7,6 +7,7 @@
 
 #include <boost/smart_ptr/intrusive_ref_counter.hpp>
 #include <functional>
+#include <map>
 #include <span>
 
 #include "daemon/keys/access.hpp"
@@ -33,6 +34,23 @@ struct MessageChange {
   // If set, `id` refers to a dead letter that was found in the store at this version of the row, or a later
   // one. The dead letter is removed, and `message` (if any) is appended.
   std::optional<keys::Version> dead_since{};
+};
+
+// A set of handles, for comparing many of them with many messages (Message::has_handle).
+class HandleSet {
+ public:
+  void add(keys::RepeatId handle) { by_low_.emplace(handle.low, handle); }
+  void remove(const Message&);  // removes the handles that refer to the message
+  [[nodiscard]] bool has(const Message&) const;
+  [[nodiscard]] bool empty() const { return by_low_.empty(); }
+
+ private:
+  std::multimap<std::uint64_t, keys::RepeatId> by_low_;  // all handles of a message have the same low half
+};
+
+// An operation that removes a message which another key has handled, if the outbox still has it.
+struct Delivered {
+  keys::RepeatId id;
 };
 
 // Which of an outbox's limits some changes would exceed.
@@ -75,10 +93,10 @@ class Outbox final : public keys::Part {
   [[nodiscard]] static OutboxPtr refilled(const OutboxPtr&, const Refill&, WallTime now, keys::Version);
   [[nodiscard]] static OutboxPtr with(const OutboxPtr&, std::span<const MessageChange>, WallTime now,
                                       keys::Version version = {});
-  // Removes a message that has been delivered, or replaces it with its next repetition. `stored` is the
-  // version of the row that the store has.
-  [[nodiscard]] static OutboxPtr after_delivery(const OutboxPtr&, const Message&, WallTime now, keys::Version,
-                                                keys::Version stored);
+  // Removes the messages that have been delivered, or replaces them with their next repetitions. Returns its first
+  // argument if that has none of them. `stored` is the version of the row that the store has.
+  [[nodiscard]] static OutboxPtr after_deliveries(const OutboxPtr&, std::span<const Delivered>, WallTime now,
+                                                  keys::Version, keys::Version stored);
 
   [[nodiscard]] std::size_t cached_bytes() const override;  // counts towards state.memory
   // Drops the `dead_changes` and the entries of `spill_log` that have been stored.
@@ -95,8 +113,12 @@ class Outbox final : public keys::Part {
   [[nodiscard]] MessagePtr predecessor_of(const Message&) const;
   // Whether a spill list may have a message that must be delivered before this resident one.
   [[nodiscard]] bool may_have_spilled_before(const Message&) const;
-  // Whether the resident messages that could have been spilled have reached limits::outbox_messages or outbox_bytes.
+  // Whether the resident messages that could have been spilled have reached limits::outbox_messages or resident_bytes_max.
   [[nodiscard]] bool is_full() const;
+  // The queue of all resident messages. Empty: there are several, or it is one of ringside's own.
+  [[nodiscard]] std::string_view only_queue() const {
+    return has_one_queue_ ? messages.front()->queue : std::string_view();
+  }
   [[nodiscard]] NextRefill next_refill(const PausedPaths&, WallTime now) const;
 
   std::vector<MessagePtr> messages;      // the resident live messages, sorted by Message::number
@@ -111,11 +133,13 @@ class Outbox final : public keys::Part {
  private:
   friend void for_each_ready(const OutboxPtr&, const std::function<void(const MessagePtr&)>&);
   friend WallTime next_due(const OutboxPtr&);
+  friend bool is_current(const OutboxPtr&, const Refill&);
   friend Room room_for(const OutboxPtr&, std::span<const MessageChange>, std::size_t, std::size_t);
 
   // Updates `bytes` and the index, and makes the outbox immutable. Returns null if it is empty.
   [[nodiscard]] static OutboxPtr seal(std::unique_ptr<Outbox>);
   void apply(const MessageChange&, WallTime now, keys::Version);
+  void remove_all(HandleSet);
   void build_index();
   [[nodiscard]] std::int64_t next_number(WallTime now) const;
   void add(Message, WallTime now, keys::Version);  // spills the message if there are enough resident ones
@@ -128,32 +152,39 @@ class Outbox final : public keys::Part {
 
   // --- spill.cpp
   [[nodiscard]] bool is_crowded() const;  // see limits::resident_messages
-  [[nodiscard]] std::int64_t first_queue_place()
-      const;  // of all `queue` lists; the maximum if there are none
+  // The first place in any `queue` list; the maximum if there are none.
+  [[nodiscard]] std::int64_t first_queue_place() const;
   [[nodiscard]] bool has_list(SpillList::Kind) const;
   [[nodiscard]] SpillList* find_list(SpillList::Kind, std::string_view name);
   [[nodiscard]] SpillList* find_list(std::int64_t id);
   [[nodiscard]] bool belongs_in_receiver_list(const Message&);
   [[nodiscard]] bool has_enough_receivers(std::string_view queue) const;
-  [[nodiscard]] std::optional<SpillList::Kind> choose_list_kind(
-      const Message&);  // nullopt: it stays resident
+  // nullopt: the message stays resident.
+  [[nodiscard]] std::optional<SpillList::Kind> choose_list_kind(const Message&);
   void spill(const MessagePtr&, SpillList::Kind, std::int64_t from, keys::Version);
   void leave_list(const SpilledMessage&, keys::Version);
   void make_resident(const SpilledMessage&, bool is_out_of_turn, keys::Version);
   void unspill_if_new(keys::RepeatId, keys::Version);
+  void unspill(std::span<const SpilledMessage>, keys::Version);
+  [[nodiscard]] bool was_unspilled(const Message&) const;
   void take_page(const Refill&, WallTime now, keys::Version);
   void update_queue_checks(const Refill&);
   void unblock_after(std::int64_t place);
   void drop_empty_lists();
-  [[nodiscard]] WantedPage page_of(const SpillList&) const;
+  [[nodiscard]] WantedPage page_of(const SpillList&, WallTime now) const;
 
   // The index. It is only built again if the resident messages or the set of lists have changed.
-  bool is_index_stale_ = true;
+  bool is_index_stale_ = true, has_one_queue_ = false;
   std::vector<std::uint32_t> ready_;        // the positions in `messages` that for_each_ready() visits
   std::vector<std::uint32_t> successors_;   // for each message: the position of its successor_of(), or 0
   std::vector<std::uint32_t> unchecked_;    // the positions of the first messages that wait for a QueueCheck
   std::vector<std::size_t> ahead_of_list_;  // for a receiver's list: how many resident messages precede it
   Usage spillable_, unspillable_;           // of `messages`. Events count towards neither
+
+  // Unless this is empty, these are the only messages that have left a list after version `unspilled_since_`. All were
+  // looked up by id. A refill that was read in that time can leave them out, so cancellations don't invalidate it.
+  std::vector<keys::RepeatId> unspilled_;
+  keys::Version unspilled_since_{};
 
   // Delivered messages whose removal may not be stored yet, each with the row version that removes it.
   std::vector<std::pair<keys::RepeatId, keys::Version>> delivered_;
@@ -170,7 +201,7 @@ class Outbox final : public keys::Part {
 [[nodiscard]] std::span<const MessagePtr> messages_of(const OutboxPtr&);  // the resident ones
 // The messages that an open turn has sent, and that its view of the outbox has spilled.
 [[nodiscard]] std::vector<MessagePtr> spilled_in_turn(const OutboxPtr&);
-// Whether none of the refill's messages can have left its list since they were read.
+// Whether the refill can still be applied, because the outbox knows which of its messages have left their list since.
 [[nodiscard]] bool is_current(const OutboxPtr&, const Refill&);
 [[nodiscard]] MessagePtr find_message(const OutboxPtr&, keys::RepeatId);  // null: none
 // Visits the messages that don't have to wait for an earlier message (Message::keeps_order).

@@ -29,6 +29,11 @@ bool is_resident(const OutboxPtr& outbox, const Message& message) {
   return at != resident.end() && (*at)->id == message.id;
 }
 
+bool has_one_attempt_left(const Message& message) {
+  const std::int64_t most = message.options().most_runs;
+  return most > 0 && message.attempts.runs + 1 >= most;
+}
+
 }  // namespace
 
 // Sets the timer to fire no later than `latest`. If it is already set for another queue, only the row can tell which of
@@ -98,14 +103,28 @@ bool OutboxTimer::has_capacity_for(std::string_view receiver, std::string_view q
          std::ranges::none_of(parked_, blocks);
 }
 
+// A lost commit costs each of its messages an attempt, and must not dead-letter a whole run of them. A message doesn't
+// wait for every unconfirmed one, because a steady stream of those would starve it.
+bool OutboxTimer::would_share_commit(const Message& message) const {
+  if (message.keeps_order && message.receiver != key().name)
+    return false;  // its predecessor is in the outbox
+  return std::ranges::any_of(unconfirmed_, [&](const auto& each) {
+    const Message& other = *each.second.message;
+    return other.receiver == message.receiver &&
+           ((other.keeps_order && message.keeps_order) || has_one_attempt_left(other));
+  });
+}
+
 // A key's own message leaves the outbox with its turn. So if it is both unconfirmed and still there, its commit was lost.
 const MessagePtr* OutboxTimer::skip_unconfirmed(const Outbox& outbox, const MessagePtr& ready) const {
   const MessagePtr* next = &ready;
   for (std::size_t skipped = 0; next != nullptr && skipped < limits::receiver_unconfirmed; ++skipped) {
     const Message& message = **next;
     const auto found = unconfirmed_.find(message.id);
-    if (found == unconfirmed_.end())
-      return skipped > 0 && outbox.may_have_spilled_before(message) ? nullptr : next;
+    if (found == unconfirmed_.end()) {
+      if (skipped > 0 && outbox.may_have_spilled_before(message)) return nullptr;
+      return has_one_attempt_left(message) && (skipped > 0 || would_share_commit(message)) ? nullptr : next;
+    }
     if (!message.keeps_order || message.receiver == key().name || !found->second.may_be_followed)
       return nullptr;
     next = outbox.successor_of(message);
@@ -149,15 +168,16 @@ OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now,
   const auto time_of = [now](WallTime due) {
     return now.steady + std::clamp<Millis>(due - now.wall, -limits::timeout_max, limits::timeout_max);
   };
-  const std::vector<MessagePtr> changed = only_in(stored_outbox, outbox);
-  std::vector<std::string_view> unsettled_receivers;
-  for (const auto& [id, each] : unconfirmed_)
-    if (each.message->receiver != record.name && !is_resident(outbox, *each.message))
-      unsettled_receivers.push_back(each.message->receiver);
+  std::optional<std::vector<MessagePtr>> changed;
   const auto is_blocked = [&](const Message& message) {
-    if (std::ranges::count(unsettled_receivers, message.receiver) > 0) return true;
+    const auto is_unsettled = [&](const auto& each) {
+      const Message& earlier = *each.second.message;
+      return earlier.receiver == message.receiver && !is_resident(outbox, earlier);
+    };
+    if (message.receiver != record.name && std::ranges::any_of(unconfirmed_, is_unsettled)) return true;
     if (stored_outbox && stored_outbox->may_have_spilled_before(message)) return true;
-    return message.keeps_order && std::ranges::any_of(changed, [&](const MessagePtr& earlier) {
+    if (!changed) changed = only_in(stored_outbox, outbox);
+    return message.keeps_order && std::ranges::any_of(*changed, [&](const MessagePtr& earlier) {
              return earlier->number < message.number && earlier->keeps_order &&
                     earlier->order_key() == message.order_key() && !outbox->was_delivered(earlier->id);
            });
@@ -169,13 +189,25 @@ OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now,
     first.at = std::max(time_of(alarm_due(record.row)),
                         backoff_.alarm == alarm_id(alarm) ? backoff_.until : Instant::min());
   std::optional<std::string_view> full_queue;  // saves checking the same queue for each receiver of a fan-out
-  for_each_ready(outbox, [&](const MessagePtr& ready) {
+  // This runs several times for each delivery, so most of a fan-out has to be ruled out cheaply.
+  const std::string_view only_queue =
+      outbox && paused->patterns.empty() ? outbox->only_queue() : std::string_view();
+  const auto cannot_be_next = [&](const MessagePtr& ready) {
+    if (only_queue.empty()) return false;
+    if (first.message)
+      return ready->keeps_order == first.message->keeps_order && ready->due >= first.message->due;
+    return full_queue ? ready->receiver != record.name
+                      : std::ranges::find(in_flight_, ready) != in_flight_.end();
+  };
+  const auto consider = [&](const MessagePtr& ready) {
+    if (cannot_be_next(ready)) return;
     const MessagePtr* const next = skip_unconfirmed(*outbox, ready);
     if (next == nullptr) return;
     const MessagePtr& message = *next;
     if (paused->has(*message)) return void(first.has_held_back = true);
     const bool is_urgent = message->due <= now.wall && context_.events.is_urgent(*message);
-    const Instant at = is_urgent ? Instant::min() : time_of(message->due);
+    Instant at = is_urgent ? Instant::min() : time_of(message->due);
+    if (was_last_ordered_ && message->keeps_order && !is_urgent) at = std::max(at, now.steady);
     // Otherwise a client who joins a room would wait for the close events of all other rooms.
     const std::string_view name =
         is_urgent && is_awaited() ? awaited_queue : std::string_view(message->queue);
@@ -188,7 +220,8 @@ OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now,
       return;
     first.has_other_queues = first.has_other_queues || is_of_other_queue;
     if (at < first.at) std::tie(first.at, first.message, first.queue) = std::tie(at, message, name);
-  });
+  };
+  if (only_queue.empty() || is_wanted(only_queue)) for_each_ready(outbox, consider);
   if (first.message) first.flow = context_.events.flow_of(*first.message);
   if (!outbox || !is_wanted(refill_queue)) return first;
 
@@ -260,7 +293,10 @@ MessagePtr OutboxTimer::claim(std::string_view queue, Now now) {
     alarm.attempts.runs = std::max(alarm.attempts.runs, alarm.failures);
     message = std::make_shared<const Message>(std::move(alarm));
   }
-  if (message) in_flight_.push_back(message);
+  if (message) {
+    in_flight_.push_back(message);
+    was_last_ordered_ = message->keeps_order;
+  }
   set_for_next_message(now);
   return message;
 }
@@ -275,7 +311,9 @@ void OutboxTimer::park(const MessagePtr& message, Now now) {
 bool OutboxTimer::unpark(const MessagePtr& message) {
   RINGSIDE_ASSERT(std::ranges::count(parked_, message) == 1);
   std::erase(parked_, message);
-  const bool has_capacity = has_capacity_for(message->receiver, message->queue);
+  // A schedule that was declared again in another queue may have run there under the same id.
+  const bool has_capacity =
+      has_capacity_for(message->receiver, message->queue) && !unconfirmed_.contains(message->id);
   (has_capacity ? in_flight_ : parked_).push_back(message);
   return has_capacity;
 }

@@ -6,8 +6,8 @@
 
 #include <any>
 #include <atomic>
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <functional>
-#include <map>
 #include <span>
 #include <string>
 #include <vector>
@@ -117,6 +117,9 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
     MessagePtr message;
     bool may_be_followed = true;  // false: the receiver has already turned its successor away
   };
+  struct IdHash {
+    std::size_t operator()(keys::RepeatId id) const { return id.high ^ id.low; }
+  };
   struct Backoff {
     keys::RepeatId alarm{};  // the alarm that is backing off; zero: all of the key's messages are
     std::int64_t failures = 0;
@@ -127,6 +130,8 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
   [[nodiscard]] NextMessage choose_next_message(Now, std::optional<std::string_view> queue = {}) const;
   // Returns the message that is next once those that are unconfirmed are passed over; null: none.
   [[nodiscard]] const MessagePtr* skip_unconfirmed(const Outbox&, const MessagePtr& ready) const;
+  // Whether a message on its last attempt could lose its commit together with an unconfirmed one, and so has to wait.
+  [[nodiscard]] bool would_share_commit(const Message&) const;
   [[nodiscard]] bool has_capacity_in(std::string_view queue) const;  // for a message to another key
   [[nodiscard]] bool has_capacity_for(std::string_view receiver, std::string_view queue) const;
   [[nodiscard]] bool is_awaited() const;  // whether a request for the key is waiting for its events
@@ -138,12 +143,14 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
   std::atomic<std::size_t>* counted_in_ = nullptr;  // the TimerContext counter that includes this timer
   bool awaits_release_ = false;
   bool has_other_queues_ = false;  // NextMessage::has_other_queues when the timer was set
-  std::string next_queue_;         // the queue to join when the timer fires; see Due::queue
+  // If so, a due alarm or unordered message goes next. They would otherwise wait for their receiver's whole backlog.
+  bool was_last_ordered_ = false;
+  std::string next_queue_;  // the queue to join when the timer fires; see Due::queue
   std::vector<std::string> waits_in_;
   // The queues that have ended with DueEnd::elsewhere. Asking them again before something has changed would be a busy loop.
   std::vector<std::string> refused_by_;
   std::vector<MessagePtr> in_flight_, parked_;
-  std::map<keys::RepeatId, Unconfirmed> unconfirmed_;
+  boost::unordered_flat_map<keys::RepeatId, Unconfirmed, IdHash> unconfirmed_;
   std::size_t own_unconfirmed_ = 0;  // how many of those are for the key itself
   WallTime listed_due_{};            // the due time that a poll of the store has reported
   Backoff backoff_;

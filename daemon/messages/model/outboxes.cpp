@@ -31,13 +31,18 @@ bool is_stale(const keys::Draft& draft, std::span<const MessageChange> changes, 
          (request.may_share && room_for(outbox_of(draft.before), changes, most_bytes) != Room::enough);
 }
 
+void remove_delivered(keys::Draft& draft, std::span<const Delivered> deliveries) {
+  const OutboxPtr before = outbox_of(draft.parts),
+                  after = Outbox::after_deliveries(before, deliveries, draft.now, draft.version,
+                                                   draft.commit->key.stored);
+  if (after != before) draft.set(after);
+}
+
 // Removes the message or alarm that the committing request has delivered, if the key still has it.
 void complete_delivery(keys::Draft& draft, keys::RepeatId id) {
   keys::Commit& commit = *draft.commit;
   if (id == alarm_id(commit.alarm)) commit.alarm = {};
-  const OutboxPtr outbox = outbox_of(draft.parts);
-  if (const MessagePtr message = find_message(outbox, id))
-    draft.set(Outbox::after_delivery(outbox, *message, draft.now, draft.version, commit.key.stored));
+  remove_delivered(draft, std::array{Delivered{id}});
 }
 
 }  // namespace
@@ -65,6 +70,8 @@ bool Outboxes::apply(keys::Draft& draft) const {
   }
   if (!changes.empty()) draft.set(Outbox::with(outbox_of(draft.parts), changes, draft.now, draft.version));
   if (commit != nullptr && commit->change.delivered) complete_delivery(draft, commit->change.delivered);
+  if (const auto deliveries = draft.operations.of<Delivered>(); !deliveries.empty())
+    remove_delivered(draft, deliveries);
   return true;
 }
 
@@ -83,18 +90,20 @@ void Outboxes::abort_cancelled_deliveries(keys::Draft& draft, std::span<const Me
   if (commit.change.erases)
     for (const MessagePtr& sent : in_flight) abort(*sent);
 
+  HandleSet aborted;
   for (const MessageChange& each : changes) {
     if (!each.aborts) continue;
     if (each.id == alarm_id(commit.alarm)) abort(alarm_of(key, commit.alarm, nullptr));
-    const OutboxPtr outbox = outbox_of(draft.parts);
-    for (const MessagePtr& message : messages_of(outbox)) {
-      if (!message->has_handle(each.id)) continue;
-      if (message->due <= draft.now) abort(*message);
-      // Also abort a delivery whose message was replaced while it ran, since there is no other way to refer
-      // to it.
-      for (const MessagePtr& sent : in_flight)
-        if (sent->id != message->id && message->replaces(*sent)) abort(*sent);
-    }
+    aborted.add(each.id);
+  }
+  const OutboxPtr outbox = outbox_of(draft.parts);
+  for (const MessagePtr& message : messages_of(outbox)) {
+    if (!aborted.has(*message)) continue;
+    if (message->due <= draft.now) abort(*message);
+    // Also abort a delivery whose message was replaced while it ran, since there is no other way to refer
+    // to it.
+    for (const MessagePtr& sent : in_flight)
+      if (sent->id != message->id && message->replaces(*sent)) abort(*sent);
   }
 }
 

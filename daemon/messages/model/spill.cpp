@@ -21,8 +21,14 @@ constexpr std::size_t log_page_size = 64;
 
 // How a queue's resident messages are doing. Those that wait for an earlier message or a later time don't count.
 struct QueueLoad {
-  std::size_t working = 0, stuck = 0;  // `stuck` ones are failing or paused
+  std::size_t working = 0;
+  Outbox::Usage failing{}, paused{};
 };
+
+// A few stuck messages must not stop their queue just because other queues have used up the outbox's memory.
+bool are_many(Outbox::Usage stuck) {
+  return stuck.count >= limits::refill_min || stuck.bytes >= limits::resident_bytes / 8;
+}
 
 }  // namespace
 
@@ -51,7 +57,7 @@ bool Outbox::is_crowded() const {
 }
 
 bool Outbox::is_full() const {
-  return spillable_.count >= limits::outbox_messages || spillable_.bytes >= limits::outbox_bytes;
+  return spillable_.count >= limits::outbox_messages || spillable_.bytes >= limits::resident_bytes_max;
 }
 
 std::int64_t Outbox::first_queue_place() const {
@@ -115,8 +121,10 @@ void Outbox::spill(const MessagePtr& message, ListKind kind, std::int64_t from, 
       std::cmp_greater_equal(std::ranges::count(lists, kind, &SpillList::kind), limits::spilled_queues))
     list = find_list(kind, name = {});
   if (list == nullptr) {
-    const std::int64_t id = lists.empty() ? 1 : lists.back().id + 1;
-    list = &lists.emplace_back(SpillList{id, kind, std::string(name)});
+    std::int64_t id = 1 + static_cast<std::int64_t>((message->id.low ^ message->id.high) >> 2);
+    while (find_list(id) != nullptr) ++id;
+    list = &*lists.insert(std::ranges::upper_bound(lists, id, {}, &SpillList::id),
+                          SpillList{id, kind, std::string(name)});
     list->totals = {.first_place = list->place_of(*message), .due = message->due};
     is_index_stale_ = true;
   }
@@ -175,8 +183,29 @@ void Outbox::unspill_if_new(keys::RepeatId id, keys::Version version) {
     return entry.message->id != id;
   });
   if (!found) return;
+  unspilled_.clear();
   make_resident(*found, true, version);
   drop_empty_lists();
+}
+
+// Earlier refills can't be repaired if a list ends, or if they may have found messages to be blocked by one of these.
+void Outbox::unspill(std::span<const SpilledMessage> found, keys::Version version) {
+  if (unspilled_.empty()) unspilled_since_ = last_spill_removal;
+  const bool has_several_queues = std::ranges::count(lists, ListKind::queue, &SpillList::kind) > 1;
+  bool outdates_refills = unspilled_.size() + found.size() > limits::remembered_unspills;
+  for (const SpilledMessage& each : found) {
+    const SpillList* const list = find_list(each.list);
+    outdates_refills =
+        outdates_refills || list == nullptr || list->totals.messages <= 1 ||
+        (list->kind == ListKind::queue && (has_several_queues || list->totals.blocked_before != 0));
+    make_resident(each, true, version);
+    unspilled_.push_back(each.message->id);
+  }
+  if (outdates_refills) unspilled_.clear();
+}
+
+bool Outbox::was_unspilled(const Message& message) const {
+  return std::ranges::find(unspilled_, message.id) != unspilled_.end();
 }
 
 void Outbox::drop_empty_lists() {
@@ -195,14 +224,21 @@ void Outbox::take_page(const Refill& page, WallTime now, keys::Version version) 
   Usage added;
   for (const SpilledMessage& each : page.messages) {
     const Message& message = *each.message;
+    // Thousands of receivers may each have a list, so they share an allowance beyond a full outbox.
+    const bool has_allowance = spillable_.count < limits::outbox_messages + limits::resident_messages &&
+                               spillable_.bytes < limits::resident_bytes_max + limits::resident_bytes;
     const bool has_minimum =
-        added.count >= (is_full() && before.kind == ListKind::receiver ? 1 : limits::refill_min) ||
+        added.count >= (!has_allowance && before.kind == ListKind::receiver ? 1 : limits::refill_min) ||
         added.bytes >= limits::resident_bytes / 2;
     const bool is_too_early = before.kind == ListKind::delayed && message.due > now + limits::alarm_ahead;
     if (!first_unseen && (is_too_early || (has_minimum && is_crowded()))) first_unseen = each.message;
     if (each.is_blocked) blocked_receivers.insert(message.receiver);
+    // Nobody has checked that the other list's queue has room, and it may be paused.
+    const bool is_own = each.list == page.list;
+    if (!is_own && is_crowded() && find_list(ListKind::receiver, message.receiver) == nullptr)
+      blocked_receivers.insert(message.receiver);
     if (first_unseen || blocked_receivers.contains(message.receiver)) {
-      if (left++ == 0) first_left = each.message;
+      if (is_own && left++ == 0) first_left = each.message;
       continue;
     }
     if (before.kind == ListKind::queue && belongs_in_receiver_list(message)) {
@@ -231,7 +267,7 @@ void Outbox::take_page(const Refill& page, WallTime now, keys::Version version) 
     totals.first_place = page.messages.back().message->number + 1;
     totals.due = page.messages.back().message->due;
   }
-  // The store's rows count for more than our totals, in case another program has added or deleted some.
+  // The store's rows take precedence over our totals, in case another program has added or deleted some.
   const auto known = static_cast<std::int64_t>(left + (page.next ? 1 : 0));
   const bool has_seen_all = !page.next && !has_grown && !has_skipped;
   if (has_seen_all && totals.messages > known) unblock_after(0);
@@ -266,22 +302,30 @@ void Outbox::update_queue_checks(const Refill& refill) {
   }
 }
 
-OutboxPtr Outbox::refilled(const OutboxPtr& before, const Refill& refill, WallTime now,
+OutboxPtr Outbox::refilled(const OutboxPtr& before, const Refill& as_read, WallTime now,
                            keys::Version version) {
   auto outbox = std::make_unique<Outbox>(*before);
+  Refill refill = as_read;
+  std::erase_if(refill.messages,
+                [&](const SpilledMessage& each) { return before->was_unspilled(*each.message); });
   outbox->update_queue_checks(refill);
-  if (refill.list != 0)
+  if (refill.list != 0) {
     outbox->take_page(refill, now, version);
-  else
-    for (const SpilledMessage& each : refill.messages) outbox->make_resident(each, true, version);
+    outbox->unspilled_.clear();
+  } else {
+    outbox->unspill(refill.messages, version);
+  }
   outbox->drop_empty_lists();
   outbox->is_index_stale_ = true;
   return seal(std::move(outbox));
 }
 
 bool is_current(const OutboxPtr& outbox, const Refill& refill) {
-  return outbox && outbox->last_spill_removal <= refill.since &&
-         (refill.list == 0 || std::ranges::count(outbox->lists, refill.list, &SpillList::id) > 0);
+  if (!outbox || (refill.list != 0 && std::ranges::count(outbox->lists, refill.list, &SpillList::id) == 0))
+    return false;
+  if (outbox->last_spill_removal <= refill.since) return true;
+  return !outbox->unspilled_.empty() && outbox->unspilled_since_ <= refill.since && refill.checked.empty() &&
+         !(refill.next && outbox->was_unspilled(*refill.next));
 }
 
 // A list is refilled while about half of its share is still resident, so that deliveries needn't wait for the store.
@@ -294,10 +338,18 @@ Outbox::NextRefill Outbox::next_refill(const PausedPaths& paused, WallTime now) 
   std::string_view queue;
   for (const std::uint32_t index : ready_) {
     const Message& message = *messages[index];
-    const bool is_stuck = message.failures > 0 || paused.has(message);
+    const bool is_paused = !paused.patterns.empty() && paused.has(message),
+               is_stuck = is_paused || message.failures > 0;
     if (!is_spillable(message) || (!is_stuck && message.due > now + limits::alarm_ahead)) continue;
-    if (of_queue == nullptr || message.queue != queue) of_queue = &loads[queue = message.queue];
-    for (QueueLoad* load : {&of_all, of_queue}) ++(is_stuck ? load->stuck : load->working);
+    if (of_queue == nullptr || (!has_one_queue_ && message.queue != queue))
+      of_queue = &loads[queue = message.queue];
+    for (QueueLoad* load : {&of_all, of_queue})
+      if (is_stuck)
+        (is_paused ? load->paused : load->failing).add(message);
+      else
+        ++load->working;
+    if (has_one_queue_ && of_all.working > limits::resident_per_queue / 2)
+      break;  // the queue has no room anyway
   }
 
   const auto has_room = [&](std::size_t index) {
@@ -306,7 +358,7 @@ Outbox::NextRefill Outbox::next_refill(const PausedPaths& paused, WallTime now) 
       return ahead_of_list_[index] <= (is_crowded() ? 0 : limits::resident_per_receiver / 2);
     const QueueLoad load = list.name.empty() ? of_all : loads[list.name];
     return list.totals.blocked_before <= list.totals.last_number && !paused.has_queue(list.name) &&
-           !(is_full() && load.stuck > 0) &&
+           !(is_full() && are_many(load.failing)) && !(is_crowded() && are_many(load.paused)) &&
            load.working <= (is_crowded() ? limits::refill_min : limits::resident_per_queue) / 2;
   };
   const SpillList* chosen = nullptr;
@@ -327,24 +379,24 @@ Outbox::NextRefill Outbox::next_refill(const PausedPaths& paused, WallTime now) 
     next.at = now;
     next.page.since = last_spill_removal;
   } else if (chosen != nullptr) {
-    next.page = page_of(*chosen);
+    next.page = page_of(*chosen, now);
   }
   for (const std::uint32_t index : unchecked_) next.page.to_check.push_back(messages[index]);
   next.page.checks_from = first_queue_place();
   return next;
 }
 
-WantedPage Outbox::page_of(const SpillList& list) const {
-  const std::size_t average_bytes = static_cast<std::size_t>(list.totals.bytes / list.totals.messages) + 1,
-                    most = list.kind != ListKind::receiver ? limits::resident_per_queue
+WantedPage Outbox::page_of(const SpillList& list, WallTime now) const {
+  const std::size_t most = list.kind != ListKind::receiver ? limits::resident_per_queue
                            : is_crowded()                  ? limits::refill_min
                                                            : limits::resident_per_receiver;
   WantedPage page{list.id, std::max(list.totals.first_place, list.totals.blocked_before),
-                  static_cast<int>(std::clamp<std::size_t>(limits::resident_bytes / average_bytes, 1, most)),
-                  std::max(list.last_added, last_spill_removal)};
+                  static_cast<int>(most), std::max(list.last_added, last_spill_removal)};
+  if (list.kind == ListKind::delayed)
+    page.last_place = (now + limits::alarm_ahead).time_since_epoch().count();
   if (list.kind != ListKind::queue) return page;
-  page.last_number =
-      list.totals.last_number;  // a later message may be blocked by a list that doesn't exist yet
+  // A later message may be blocked by a list that doesn't exist yet.
+  page.last_place = list.totals.last_number;
   for (const SpillList& other : lists)
     if (other.kind == ListKind::queue && other.id != list.id)
       page.others_first_place =

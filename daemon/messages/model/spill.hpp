@@ -15,13 +15,13 @@ namespace ringside::messages {
 // Whether an outbox may spill this message. Named messages must be resident so that a later one can replace them,
 // and the features that store events look for them in memory.
 [[nodiscard]] inline bool is_spillable(const Message& message) {
-  return message.name.empty() && message.options().event.empty() && !message.repeats() &&
-         !message.is_detached;
+  return message.name.empty() && message.every == Millis::zero() && !message.is_detached &&
+         (!message.own_options || (message.options().event.empty() && !message.repeats()));
 }
 
 // A sequence of messages that are only in the store, sorted by place_of().
 struct SpillList {
-  enum class Kind : std::uint8_t {  // the numbers are stored
+  enum class Kind : std::uint8_t {  // the numbers are stored, and tables.cpp uses 3 for an erased list
     // Ordered messages that wait for earlier ones to the same receiver. They come before any that a `queue` list has
     // for that receiver.
     receiver,
@@ -42,7 +42,7 @@ struct SpillList {
     friend bool operator==(const Totals&, const Totals&) = default;
   };
 
-  std::int64_t id = 0;  // positive, and unique within the outbox
+  std::int64_t id = 0;  // positive and random, so that it differs from those of the key's erased lists
   Kind kind{};
   std::string name{};  // the receiver or the queue. Empty: any queues that have no list of their own
   Totals totals{};
@@ -67,9 +67,9 @@ struct SpilledMessage {
 // for the messages that it spills in the meantime.
 struct WantedPage {
   std::int64_t list = 0, first_place = 0;  // list 0: no page, just the checks
-  int size = 0;
-  keys::Version since{};  // the list was as described here at this version of the key's row
-  std::int64_t last_number = std::numeric_limits<std::int64_t>::max();  // the page ends before any higher one
+  int size = 0;                            // the page also ends once it has limits::resident_bytes
+  keys::Version since{};                   // the list was as described here at this version of the key's row
+  std::int64_t last_place = std::numeric_limits<std::int64_t>::max();  // the page ends before any higher one
   // If set, SpilledMessage::is_blocked is needed, and no other `queue` list has a place before this one.
   std::optional<std::int64_t> others_first_place{};
   std::vector<MessagePtr> to_check{};  // resident messages with QueueCheck::needed
@@ -79,7 +79,8 @@ struct WantedPage {
 // An operation that makes spilled messages resident. It takes as many of a page as the outbox has room for, but all
 // of those that were looked up by id.
 struct Refill {
-  std::int64_t list = 0;  // the list that `messages` are the first page of; 0: they were looked up by id
+  std::int64_t list = 0;  // the list that `messages` are a page of; 0: they were looked up by id
+  // A page of a `queue` list may include messages from other such lists, which lie between its own to the same receiver.
   std::vector<SpilledMessage> messages{};
   MessagePtr next{};  // the message after the page; null: the list ends here
   // The store had at least this version of the key's row when they were read. A page may lack what was spilled later.

@@ -53,6 +53,8 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   // The function is called when the request's change has been applied, if its response then waits for the store. Call
   // from on_start().
   void set_commit_listener(std::function<void()> listener) { on_commit_ = std::move(listener); }
+  // The function is called when the body of a response ends while this stage holds it back. Call from on_start().
+  void set_body_end_listener(std::function<void()> listener) { on_body_end_ = std::move(listener); }
   // Gives up the turn without a commit.
   void release() {
     check_timer_.cancel();
@@ -82,7 +84,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     is_own_delivery_ = source.internal_request != nullptr && source.internal_request->is_own_delivery();
     make_condition_ = nullptr;
     goes_first_ = false;
-    on_commit_ = nullptr;
+    on_commit_ = on_body_end_ = nullptr;
   }
 
   // Called before the request is sent to this node's app.
@@ -254,6 +256,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   Next on_response_end(const http::Trailers& trailers) override {
     if (!pending_) return end_exchange();
     pending_->trailers.emplace().assign(trailers);
+    if (on_body_end_) on_body_end_();
     return is_gathering() ? on_response_gathered() : Next::stop;
   }
 
@@ -641,6 +644,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   bool is_handoff_ = false;       // served by a former owner that has yet to release the key
   std::function<std::shared_ptr<keys::Condition>()> make_condition_;
   std::function<void()> on_commit_;
+  std::function<void()> on_body_end_;
   keys::Turn turn_;
   keys::TransactionGuard transaction_{*context_.access_guards};
   keys::AccessGuard guard_{*context_.access_guards, *this};            // active unless turn_ is idle

@@ -8,9 +8,16 @@ Purge::Purge(Context& context, OnEnd on_end)
       query_(context, [this](api::Problem problem) { end(std::move(problem)); }),
       pause_(context.timers, [this] { step(); }) {}
 
+// Most erasures leave nothing to purge, and must not wait behind listings in the short queue for slow queries.
 void Purge::start(std::string key) {
   key_ = std::move(key);
-  step();
+  const auto has_rows = [key = key_,
+                         all = context_.declarations->tables](store::Sql& db) -> store::Answer<bool> {
+    for (const store::PartTables* tables : all)
+      if (auto found = tables->has_rows_to_purge(db, key); !found || *found) return found;
+    return false;
+  };
+  query_.run(key_, has_rows, [this](bool found) { found ? step() : end({}); }, keys::QueryKind::read);
 }
 
 void Purge::cancel() {

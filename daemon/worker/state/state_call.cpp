@@ -167,8 +167,7 @@ void StateCall::start_row_edit() {
       [this](const RowEdit::End& end) {
         const keys::StateSnapshot snapshot = std::exchange(snapshot_, {});
         if (!end) return refuse(end.error());
-        if (const auto earlier = row_edit_.earlier())
-          return finish_change(nullptr, {earlier->first}, earlier->second);
+        if (const auto earlier = row_edit_.earlier()) return finish_change({earlier->first}, earlier->second);
         reply_with_result(snapshot, *end);
       },
       {.turn = is_write() ? transaction_id_ : 0, .call = call_id()});
@@ -212,10 +211,9 @@ std::optional<keys::Change> StateCall::make_change(const keys::StateSnapshot& sn
 }
 
 // An erasure has taken effect by now, but may only report success once the key's data has left the store.
-void StateCall::finish_change(const keys::Parts* before, Version version, std::int64_t undelivered) {
-  const auto needs_purge = [before](const store::PartTables* tables) {
-    return tables->needs_purge && (before == nullptr || before->find(tables->part) != nullptr);
-  };
+// Even a key without any parts may have rows left, from an earlier erasure that timed out.
+void StateCall::finish_change(Version version, std::int64_t undelivered) {
+  const auto needs_purge = [](const store::PartTables* tables) { return tables->needs_purge; };
   if (method_ != Method::erase || std::ranges::none_of(context_.declarations->tables, needs_purge))
     return reply_changed(version, undelivered);
   erased_ = {version, undelivered};
@@ -253,7 +251,7 @@ void StateCall::reply_with_result(const keys::StateSnapshot& snapshot, Version v
     return reply_with(202, {}, {}, method_ == Method::put ? version : Version());
   if (is_write()) {
     scope_.result->has_changed = method_ == Method::put || snapshot.value != nullptr;
-    return finish_change(&snapshot.parts, version, snapshot.parts.undelivered());
+    return finish_change(version, snapshot.parts.undelivered());
   }
   if (snapshot.value == nullptr)
     return refuse(

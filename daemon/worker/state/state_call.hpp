@@ -44,8 +44,8 @@ class StateCall final : public KeyCall {
   // `undelivered` is the number of the key's outgoing messages that were still pending, which an erasure
   // reports.
   void reply_changed(keys::Version, std::int64_t undelivered);
-  // Call when a change is stored. `before` holds the parts that the key had, and is null if they are unknown.
-  void finish_change(const keys::Parts* before, keys::Version, std::int64_t undelivered);
+  // Call when a change is stored.
+  void finish_change(keys::Version, std::int64_t undelivered);
   void reply_with_result(const keys::StateSnapshot&, keys::Version);
   void reply_with(int status, std::string body, std::string_view type, keys::Version);
   void reply_with_list(std::string_view target);

@@ -47,6 +47,10 @@ class TurnEffects {
   [[nodiscard]] const Target& target() const { return target_; }
   // The request whose trace the effects continue.
   [[nodiscard]] const http::RequestHead& trace_parent() const { return request_.http(); }
+  // The effects after the current one, as far as they have been parsed.
+  [[nodiscard]] std::span<const api::Effect> later_effects() const {
+    return std::span(effects_).subspan(next_effect_ + 1);
+  }
   // Calls edit_turn(), and returns its error if there is one.
   [[nodiscard]] std::optional<api::Problem> edit(const keys::Edit&);
   // Ends the current effect. A refusal fails the whole turn.

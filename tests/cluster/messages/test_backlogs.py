@@ -1,13 +1,16 @@
 """Backlogs that are longer than an outbox keeps in memory, and ordered messages that share their commits."""
 import json
+import re
 import signal
 import threading
 
 import pytest
 
 from keyed import WAIT_SECONDS, state
-from senders import PATIENT, Hold, OwnMembers, SharedMembers, SharedMembersOnServer, call, cancel, outcome, retry, send
-from support import metric, wait_until
+from senders import LOCK, PATIENT, Hold, OwnMembers, SharedMembers, SharedMembersOnServer, call, cancel, outcome, retry, send
+from store_case import needs_postgres
+from support import metric, sanitized, wait_until
+from postgres import Postgres
 
 pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 RESIDENT, UNCONFIRMED = 128, 32  # for one receiver
@@ -56,6 +59,15 @@ class Core(Steps):
             self.assertEqual(len(self.bodies(receiver)), 400)
             self.assertEqual(self.sql(f"SELECT count(*) FROM ringside_spill_lists WHERE key = '{key}'"), "0")
 
+    def test_a_keys_delayed_job_and_on_dead_notices_do_not_wait_for_its_backlog(self):
+        key = self.key(self.a, lambda request: 400 if request.path == "/in" else 200)
+        self.send_all(key, numbers(key, 200, on_dead="/dead") + [{"send": key, "path": "/timer", "delay": "1ms"}])
+        self.wait(lambda: len(self.apps.requests[key]) >= 100, "the backlog is under way")
+        paths = [request.path for request in self.apps.requests[key][:100]]
+        self.assertIn("/timer", paths)
+        self.assertGreater(paths.count("/dead"), 20)
+        call(self.a, "POST", f"/v1/state/{key}?erase=true")
+
     def test_one_turn_sends_ten_thousand_messages_or_none(self):
         key, effects = self.key(self.a), numbers("nobody", 10_000, delay="1h")
         self.assertEqual(self.turn(key, lambda request: post_effects(effects)(request) and 500).status, 500)
@@ -65,6 +77,29 @@ class Core(Steps):
         self.assertLess(self.stored(key, "list = 0"), 100)
         self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").json(), {"messages": 10_000})
         self.assertEqual(self.stored(key), 0)
+
+    def test_one_turn_sends_ordered_messages_to_ten_thousand_receivers_or_to_none(self):
+        key = self.key(self.a)
+        effects = [{"send": f"{key}/{number}", "path": "/in", "queue": key} for number in range(10_000)]
+        self.ringside("queues", "--pause", key)
+        self.assertEqual(self.turn(key, lambda request: post_effects(effects)(request) and 500).status, 500)
+        self.assertEqual(self.stored(key), 0)
+        self.send_all(key, effects)
+        self.assertEqual(self.sql(f"SELECT count(*), count(DISTINCT receiver) FROM ringside_messages WHERE key = '{key}'"), "10000|10000")
+        self.assertGreater(self.stored(key, "list > 0"), 7500)  # up to 2,000 paused ones may become resident
+        self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").json(), {"messages": 10_000})
+        self.ringside("queues", "--resume", key)
+
+    def test_one_turn_sends_nearly_32_mib_but_no_more(self):
+        if sanitized():
+            self.skipTest("a sanitizer makes the commit too slow")
+        key, statuses = self.key(self.a), []
+        large = {"send": "nobody", "path": "/in", "text": "x" * 256 * 1024, "delay": "1h"}
+        answer = self.turn(key, lambda request: statuses.extend(post_effects([large] * count)(request) for count in (126, 2)))
+        self.assertEqual((statuses, answer.status, self.stored(key)), ([202, 429], 502, 0))
+        self.send_all(key, [large] * 126)
+        self.assertEqual(self.stored(key, f"length(request) > {256 * 1024}"), 126)
+        self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").json(), {"messages": 126})
 
     def test_a_spilled_message_can_be_shown_cancelled_and_run_now(self):
         key, receiver = self.key(self.a), self.key()
@@ -82,6 +117,13 @@ class Core(Steps):
         self.assertEqual(retry(self.a, key, now).status, 204)
         self.wait_value(receiver, b"now")
         self.wait(lambda: self.stored(key) == RESIDENT, "only the other messages are left")
+
+    def test_one_turn_cancels_ten_thousand_spilled_messages(self):
+        key = self.key(self.a)
+        self.send_all(key, numbers("nobody", 10_000, delay="1h"))
+        ids = self.sql(f"SELECT id FROM ringside_messages WHERE key = '{key}'").split()
+        self.send_all(key, [{"cancel": each} for each in ids])
+        self.assertEqual(self.stored(key), 0)
 
     def test_a_spilled_delayed_message_arrives_before_those_that_are_due_later(self):
         key, receiver = self.key(self.a), self.key()
@@ -112,6 +154,23 @@ class Core(Steps):
                 self.wait(lambda hold=hold: len(hold.requests) >= UNCONFIRMED, "the next messages run")
                 self.assertEqual({int(request.body) for request in hold.requests}, set(range(UNCONFIRMED)))
             self.wait_value(receiver, str(2 * UNCONFIRMED).encode())
+
+    def test_responses_of_unknown_length_share_commits_too(self):
+        for fields in ({}, {"Content-Type": "application/grpc"}):
+            def chunked(request, fields=fields):
+                status, changed = count_in_order(request)
+                trailers = b"grpc-status: 0\r\n" if fields else b""
+                return status, {**changed, **fields, "Transfer-Encoding": "chunked"}, b"0\r\n" + trailers + b"\r\n"
+
+            hold = Hold(self, after=chunked)
+            key = self.key(self.a, hold)
+            state(self.a, key, "PUT", b"0")
+            self.send_all(key, numbers(key, 10))
+            hold.arrived()
+            with self.locked(key):
+                hold.release()
+                self.wait(lambda hold=hold: any(each.body == b"9" for each in list(hold.requests)), "the last message runs")
+            self.wait_value(key, b"10")
 
 
 class Backlogs(Core, SharedMembers):
@@ -157,21 +216,22 @@ class Restarts(Steps, OwnMembers):
         self.wait_count(key, 700)
         self.assertEqual(len(self.bodies(key)), 700)
 
-    @pytest.mark.nightly  # members count every ten seconds
-    def test_one_member_counts_a_large_backlog_for_all(self):
-        def wait_shown(count):
-            wait_until(lambda: [metric(host, "ringside_messages_due") for host in hosts] == [count] * 3, 90, f"all members show {count}")
+    @pytest.mark.nightly  # it takes 20,000 resident messages
+    def test_failed_turns_cannot_load_a_whole_backlog(self):
+        def cancel_and_fail(request):
+            effects = [{"cancel": ids.pop()} for _ in range(7000)]
+            statuses.append(post_effects(effects)(request))
+            return 500
 
-        hosts = self.start("abc", *PATIENT)
-        counting = next(host for host in hosts if host.name == self.a.owner("ringside:counts"))
-        key = self.key(counting, Hold(self))
-        self.send_all(key, numbers(key, 1500))
-        wait_shown(1500)
-        self.send_all(other := self.key(counting, Hold(self)), numbers(other, 500))
-        wait_shown(2000)
-        for each in (key, other):
-            call(self.a, "POST", f"/v1/state/{each}?erase=true")
-        wait_shown(0)
+        self.start("a", *PATIENT)
+        key, statuses = self.key(), []
+        for _ in range(3):
+            self.send_all(key, numbers("nobody", 7100, delay="1h"))
+        ids = self.sql("SELECT id FROM ringside_messages WHERE list > 0").split()
+        for _ in range(3):
+            self.turn(key, cancel_and_fail)
+        self.assertEqual(statuses, [202, 202, 429])
+        self.assertEqual(cancel(self.a, key, ids.pop()).status, 204)
 
     def test_the_size_of_a_backlog_has_a_limit(self):
         self.start("a", "--state-outbox-max", "1MiB")
@@ -180,3 +240,98 @@ class Restarts(Steps, OwnMembers):
         answers = [send(self.a, key, b"x" * 256 * 1024, Ringside_Delay="1h") for _ in range(4)]
         self.assertEqual([outcome(each) for each in answers], [(202, None)] * 2 + [(429, "outbox_full")] * 2)
         self.assertIn("state.outbox_max", answers[-1].body.decode())
+
+
+@needs_postgres
+class StoreWork(Steps, OwnMembers):
+    """These cases count what the members ask of PostgreSQL. Unlike time, that doesn't depend on the machine."""
+
+    def start_on_server(self, names, **settings):
+        self.server = self.enterContext(Postgres(fsync=False, settings=settings))
+        hosts = [self.add(name, *PATIENT, store=f"{self.server.store()}&application_name={name}") for name in names]
+        self.a = hosts[0]
+        self.restart(*hosts)
+        return hosts
+
+    def sql(self, statement):
+        return self.server.sql(statement)
+
+    def record_writes(self, table):
+        """Adds a row to the table `writes` for each committed change to a row of `table`."""
+        self.sql(f"""CREATE TABLE writes (key text, transaction bigint);
+                     CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS
+                       'BEGIN INSERT INTO writes VALUES (coalesce(NEW.key, OLD.key), txid_current()); RETURN NULL; END';
+                     CREATE TRIGGER note AFTER INSERT OR UPDATE OR DELETE ON {table} FOR EACH ROW EXECUTE FUNCTION note()""")
+
+    def test_a_message_costs_the_same_in_a_long_outbox(self):
+        """A change takes time in proportion to the resident messages, and to the rows that it reads and writes."""
+        self.start_on_server("a", shared_preload_libraries="pg_stat_statements")
+        self.sql("CREATE EXTENSION pg_stat_statements")
+        long, jobs = self.key(handler=count_in_order), 30
+        self.send_all(long, [{"send": f"user:{number}", "path": "/remind", "delay": "1h"} for number in range(1900)])
+        self.record_writes("ringside_messages")
+        self.sql("SELECT pg_stat_statements_reset()")
+        for number in range(jobs):
+            self.sent(send(self.a, long, str(number).encode()))
+            self.wait_value(long, str(number + 1).encode())
+        returned = int(self.sql("SELECT sum(rows) FROM pg_stat_statements WHERE query LIKE '%ringside_messages%'"))
+        self.assertLess(returned, 10 * jobs)  # allows for commits, polls and a reload, but not for a refill with each job
+        self.wait(lambda: self.stored(long) == 1900, "only the reminders are left")
+        self.assertEqual(int(self.sql("SELECT count(*) FROM writes")), 2 * jobs)  # an insert and a delete, as in an empty outbox
+        self.assertLess(self.stored(long, "list = 0"), 100)
+
+    def test_messages_in_order_share_their_commits(self):
+        """A lock on the receiver's row plays a slow commit."""
+        def drain(receiver_at):
+            """Returns the commits of the receiver's row, or None if the test was so slow that a member gave up on the lock."""
+            hold = Hold(self, after=count_in_order)
+            key = self.key(self.a, hold)
+            receiver = self.key(receiver_at, hold) if receiver_at else key
+            state(self.a, receiver, "PUT", b"0")
+            self.send_all(key, numbers(receiver, UNCONFIRMED))
+            hold.arrived()
+            self.sql("DELETE FROM writes")
+            with self.server.transaction(LOCK.format(receiver)):
+                hold.release()
+                self.wait(lambda: any(int(each.body) == UNCONFIRMED - 1 for each in list(hold.requests)), "the last message runs")
+            self.wait_value(receiver, str(UNCONFIRMED).encode())
+            self.wait(lambda: self.stored(key) == 0, "the messages are removed")
+            commits = int(self.sql(f"SELECT count(DISTINCT transaction) FROM writes WHERE key = '{receiver}'"))
+            return commits if len(hold.requests) == UNCONFIRMED else None
+
+        _, b = self.start_on_server("ab")
+        self.record_writes("ringside_state")
+        for receiver_at in (None, b):
+            commits = self.wait(lambda receiver_at=receiver_at: drain(receiver_at), "the messages are handled once each")
+            self.assertLessEqual(commits, UNCONFIRMED / 4)
+
+    @pytest.mark.nightly  # members count every ten seconds
+    def test_one_member_counts_a_large_backlog_for_all(self):
+        def wait_shown(count):
+            wait_until(lambda: [metric(host, "ringside_messages_due") for host in hosts] == [count] * 3, 90, f"all members show {count}")
+
+        def members_that_ran(statement, since):
+            return set(re.findall(rf"(?m)^(\w+) LOG: .*{re.escape(statement)}", self.server.process.log()[since:]))
+
+        def members_that_count_in_one_poll():
+            """Each poll ends with a search for messages from a wrong clock, whether or not it has counted."""
+            since = len(self.server.process.log())
+            wait_until(lambda: len(members_that_ran("valid_from > 0", since)) == 3, 90, "all members have polled", pause=0.2)
+            return members_that_ran(counts, since)
+
+        counts = "count(nullif(due, 0))"
+        hosts = self.start_on_server("abc", log_statement="all", log_parameter_max_length=0, log_line_prefix="%a ")
+        counting = next(host for host in hosts if host.name == self.a.owner("ringside:counts"))
+        key = self.key(counting, Hold(self))
+        self.send_all(key, numbers(key, 1500))
+        wait_shown(1500)
+        self.assertEqual(members_that_ran(counts, 0), set("abc"))
+        wait_until(lambda: members_that_count_in_one_poll() == {counting.name}, 90, "the others have stopped counting")
+
+        since = len(self.server.process.log())
+        self.send_all(other := self.key(counting, Hold(self)), numbers(other, 500))
+        wait_shown(2000)
+        self.assertEqual(members_that_ran(counts, since), {counting.name})
+        for each in (key, other):
+            call(self.a, "POST", f"/v1/state/{each}?erase=true")
+        wait_shown(0)

@@ -88,13 +88,15 @@ TEST_CASE("a delivery keeps its key's slot while it waits for its member") {
 TEST_CASE("a limited queue's further deliveries to a key wait without a permit, and delay no other queue") {
   Destinations destinations;
   Due first = due_for("k"), second = first, other = due_for("k", "other");
-  second.has_permit = true;
+  second.has_permit = second.has_others = true;
+  second.after = {1, 2};
   REQUIRE(destinations.take_first_place(first) == all);
   CHECK(destinations.take_first_place(second) == waits);
   CHECK(destinations.take_first_place(other) == all);
   destinations.release(first);
   second = destinations.resume().value();
   CHECK((!second.has_permit && second.destinations.empty() && destinations.take_first_place(second) == all));
+  CHECK((second.after == keys::RepeatId{1, 2} && second.has_others));  // or it could overtake its predecessor
 }
 
 TEST_CASE("members that hang leave a slot for a healthy one") {

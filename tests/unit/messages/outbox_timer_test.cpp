@@ -326,6 +326,39 @@ TEST_CASE("the next message to a receiver starts when the turn of the last one e
   }
 }
 
+TEST_CASE("a message on its last attempt doesn't share the commit of the one before it") {
+  Timers node;
+  const std::string receiver = GENERATE("a", "k");
+  const std::optional<Millis> due = GENERATE(std::optional<Millis>(), std::optional<Millis>(0ms));
+  const std::int64_t most_runs = GENERATE(1, 2);
+  std::vector sent{node.message(receiver + "1", due), node.message(receiver + "2", due)};
+  for (messages::MessageChange& each : sent) each.message->set_options({.most_runs = most_runs});
+  node.send(sent);
+  REQUIRE(node.fire_all(0s) == receiver + "1");
+  messages::Due& first = node.in_flight.at(receiver + "1");
+  if (receiver == "k") node.edit("k", {.delivered = first.message->id});
+  first.is_unconfirmed = true;
+  node.outboxes.handled(node.table, first, node.now);
+  CHECK(node.fire_all(0s) == (most_runs == 1 ? "" : receiver + "2"));
+  if (receiver != "k") node.edit("k", {.delivered = first.message->id});
+  node.flush();
+  node.end(receiver + "1", messages::DueEnd::goes_on, 0s);
+  CHECK(node.fire_all(0s) == (most_runs == 1 ? receiver + "2" : ""));
+}
+
+TEST_CASE("a parked message stays parked if its id has run in another queue meanwhile") {
+  Timers node;
+  messages::MessageChange sent = node.message("a1", 0ms, "limited");
+  node.send({sent});
+  const messages::Due parked = node.take_due(0s).value();
+  node.outboxes.park(node.table, parked, node.now);
+  sent.id = sent.message->id;
+  sent.message->queue = "other";
+  node.send({sent});
+  node.outboxes.handled(node.table, node.take_due(0s).value(), node.now);
+  CHECK_FALSE(node.outboxes.unpark(node.table, parked));
+}
+
 TEST_CASE("a message waits for an unconfirmed one that has been replaced or cancelled") {
   Timers node;
   const std::optional<Millis> due = GENERATE(std::optional<Millis>(), std::optional<Millis>(0ms));

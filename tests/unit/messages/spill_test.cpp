@@ -2,6 +2,7 @@
 #include <deque>
 #include <map>
 
+#include "daemon/enqueue/waiting.hpp"
 #include "daemon/messages/tables.hpp"
 #include "tests/unit/messages/failed_message.hpp"
 #include "tests/unit/store/place.hpp"
@@ -34,6 +35,15 @@ struct Sender {
     std::vector<MessageChange> changes;
     for (std::size_t i = 0; i < count; ++i) changes.push_back({.message = make(i)});
     change(changes);
+  }
+  void erase() {
+    flush();
+    row.version = row.version.next(rng);
+    row.parts = {};
+    const keys::Write write{
+        .key = "k", .row = row, .was = stored.version, .erases = true, .had = stored.parts};
+    REQUIRE(test::outcomes(store->write(std::array{write}, now)) == "s");
+    stored = row;
   }
   void flush() {
     if (row.version == stored.version) return;
@@ -74,6 +84,11 @@ struct Sender {
   void remove(const std::vector<MessagePtr>& delivered) {
     std::vector<MessageChange> changes;
     for (const MessagePtr& each : delivered) changes.push_back({each->id});
+    change(changes);
+  }
+  void fail(const std::vector<MessagePtr>& failed) {
+    std::vector<MessageChange> changes;
+    for (const MessagePtr& each : failed) changes.push_back({each->id, test::failing_until(*each, now + 1h)});
     change(changes);
   }
   std::vector<MessagePtr> ready(std::string_view queue = {}) const {
@@ -331,18 +346,52 @@ TEST_CASE("a named message only waits for the spilled ones to its own receiver")
 TEST_CASE("failing messages don't stop the refills of their queue until they fill the outbox's memory") {
   Sender at("file");
   at.send(3000, [&](std::size_t i) { return at.message(numbered(i)); });
-  for (auto ready = at.ready(); !ready.empty(); ready = at.ready()) {
-    std::vector<MessageChange> failures;
-    for (const MessagePtr& each : ready)
-      failures.push_back({each->id, test::failing_until(*each, at.now + 1h)});
-    at.change(failures);
-    at.refill_all();
-  }
+  for (; !at.ready().empty(); at.refill_all()) at.fail(at.ready());
   CHECK(at.outbox()->messages.size() >= limits::outbox_messages);
   CHECK(at.outbox()->messages.size() <= limits::outbox_messages + limits::refill_min);
   at.send(1, [&](std::size_t) { return at.message("new", "sign-in"); });
   at.refill_all();
   CHECK(at.ready("sign-in").size() == 1);
+}
+
+TEST_CASE("a paused or failing fan-out leaves its key cacheable, and other queues their pages") {
+  Sender at("file");
+  const bool is_paused = GENERATE(false, true);
+  const std::size_t body_bytes = GENERATE(0u, 8000u);
+  if (is_paused) at.paused.patterns = {"/stuck"};
+  at.send(3000, [&](std::size_t i) {
+    Message message = at.message(numbered(i), "other");
+    message.target = "/stuck";
+    message.body = keys::Value::make(std::string(body_bytes, 'x'));
+    return message;
+  });
+  for (at.refill_all(); !is_paused && !at.ready().empty(); at.refill_all()) at.fail(at.ready());
+  CHECK(at.outbox()->cached_bytes() < 3 << 20);
+
+  at.send(320, [&](std::size_t) { return at.message("healthy"); });
+  int rounds = 0;
+  for (at.refill_all(); !at.ready("q").empty(); at.refill_all(), ++rounds)
+    while (!at.ready("q").empty()) at.remove(at.ready("q"));
+  CHECK(at.outbox()->undelivered() == 3000);
+  CHECK(rounds <= 25);
+}
+
+TEST_CASE("one failing message doesn't stop its queue when another queue has filled the outbox's memory") {
+  Sender at("file");
+  at.send(3000, [&](std::size_t i) { return at.message(numbered(i), "other"); });
+  for (at.refill_all(); !at.ready().empty(); at.refill_all()) at.fail(at.ready());
+  at.send(100, [&](std::size_t i) { return at.message("healthy" + numbered(i)); });
+  at.refill_all();
+  REQUIRE(at.outbox()->is_full());
+
+  at.fail({at.ready("q").front()});
+  std::size_t delivered = 0;
+  for (auto ready = at.ready("q"); !ready.empty(); ready = at.ready("q")) {
+    delivered += ready.size();
+    at.remove(ready);
+    at.refill_all();
+  }
+  CHECK(delivered == 99);
 }
 
 TEST_CASE("large messages and many queues keep an outbox's memory bounded") {
@@ -359,6 +408,34 @@ TEST_CASE("large messages and many queues keep an outbox's memory bounded") {
   CHECK(at.outbox()->lists.size() <= limits::spilled_queues + 2);
 }
 
+TEST_CASE("cancelling a spilled message outdates neither a page nor another lookup") {
+  Sender at("file");
+  const int shape = GENERATE(0, 1, 2);
+  std::vector<keys::RepeatId> ids;
+  at.send(600, [&](std::size_t i) {
+    const Message made = shape == 2 ? at.message("r", "q", 0ms) : at.message(numbered(shape == 0 ? 0 : i));
+    ids.push_back(made.id);
+    return made;
+  });
+  const std::size_t first = at.outbox()->messages.size();
+  at.remove(at.outbox()->messages);
+  at.flush();
+  const Refill page = at.read_page(at.wanted_page().value());
+  const std::array chosen{ids[first], ids[first], ids[first + 5], ids.back()};
+  std::vector<Refill> lookups;
+  for (const keys::RepeatId id : chosen) lookups.push_back(*find_spilled(*at.store, "k", {"-", {id}}));
+  for (std::size_t i = 0; i < chosen.size(); ++i) {
+    REQUIRE(at.apply(lookups[i]));
+    at.change({{chosen[i]}});
+  }
+  REQUIRE(at.apply(page));
+  for (const keys::RepeatId id : chosen) CHECK_FALSE(find_message(at.outbox(), id));
+  CHECK(find_message(at.outbox(), ids[first + 1]));
+  at.flush();
+  CHECK(at.outbox()->undelivered() == static_cast<std::int64_t>(600 - first - 3));
+  CHECK(at.rows_in("ringside_messages") == at.outbox()->undelivered());
+}
+
 TEST_CASE("a turn can cancel a message that it has just spilled") {
   Sender at("file");
   at.send(limits::resident_per_receiver, [&](std::size_t) { return at.message("r"); });
@@ -370,6 +447,129 @@ TEST_CASE("a turn can cancel a message that it has just spilled") {
   at.change(changes);
   at.flush();
   CHECK((at.outbox()->lists.empty() && at.rows_in("ringside_messages") == limits::resident_per_receiver));
+}
+
+TEST_CASE("an erasure leaves spilled messages to a purge, and nothing sees them in the meantime") {
+  Sender at(GENERATE(from_range(test::engines())));
+  const auto send_backlogs = [&](std::size_t count) {
+    at.send(count, [&](std::size_t i) { return at.message(numbered(i), "wide"); });
+    at.send(count, [&](std::size_t i) { return at.message(numbered(i), "second"); });
+    at.send(count, [&](std::size_t) { return at.message("r", "delayed", 0ms); });
+  };
+  at.now += 1s;
+  send_backlogs(1000);
+  const Message last = at.message("r", "delayed", 0ms);
+  at.change({{.message = last}});
+  at.erase();
+  const std::int64_t leftovers = at.rows_in("ringside_messages");
+  CHECK(leftovers > 2000);
+  CHECK(list_messages(*at.store, {}, 100)->items.empty());
+  CHECK(count_queues(*at.store, {"", "", 10}, at.now)->empty());
+  CHECK(find_spilled(*at.store, "k", {"-", {last.id}})->messages.empty());
+  CHECK(*tables().has_rows_to_purge(*at.store, "k"));
+  CHECK(at.store->list("", "", 10, WallTime())->items.size() ==
+        1);  // so that an erasure by prefix can be repeated
+
+  at.now += GENERATE(-1s, 1s);
+  send_backlogs(300);
+  at.reload();
+  CHECK(at.outbox()->undelivered() == 900);
+  CHECK(count_messages(*at.store, ring::all_slices, at.now)->due == 900);
+  CHECK_FALSE(*tables().purge(*at.store, "k"));
+  CHECK(at.rows_in("ringside_messages") == leftovers + 900 - limits::purged_messages);
+  std::size_t delivered = 0;
+  for (at.refill_all(); !at.ready().empty(); at.refill_all()) {
+    delivered += at.ready().size();
+    at.remove(at.ready());
+  }
+  CHECK(delivered == 900);
+  for (int steps = 0; !*tables().purge(*at.store, "k"); ++steps) REQUIRE(steps < 5);
+  CHECK_FALSE(*tables().has_rows_to_purge(*at.store, "k"));
+  CHECK((at.rows_in("ringside_messages") == 0 && at.rows_in("ringside_spill_lists") == 0));
+}
+
+TEST_CASE("a copy leaves out erased messages, and the periodic cleanup purges them") {
+  const std::string engine = GENERATE(from_range(test::engines()));
+  Sender at(engine), copy(engine);
+  at.send(2500, [&](std::size_t) { return at.message("r"); });
+  at.erase();
+  at.now += 1s;
+  at.send(200, [&](std::size_t) { return at.message("r"); });
+  at.flush();
+  copy.store.reset();
+  REQUIRE(bool(store::copy(test::store_options(at.place.where()), test::store_options(copy.place.where()),
+                           false, {})));
+  copy.store = test::open_store(copy.place.where());
+  CHECK(at.rows_in("ringside_messages") > 2000);
+  for (int step = 0; step < 10; ++step) REQUIRE(bool(at.store->maintain(at.now, ring::all_slices)));
+  for (Sender* each : {&at, &copy})
+    CHECK((each->rows_in("ringside_messages") == 200 && each->rows_in("ringside_spill_lists") == 1));
+}
+
+TEST_CASE("messages to one receiver that alternate between queues are refilled by the page") {
+  Sender at(GENERATE(from_range(test::engines())));
+  at.send(limits::resident_per_queue + 1, [&](std::size_t i) { return at.message(numbered(i), "wide"); });
+  const std::string queues = GENERATE("ab", "abb", "aabbbb", "abbbbbbb", "abc");
+  CAPTURE(queues);
+  at.send(1000, [&](std::size_t i) { return at.message("account", queues.substr(i % queues.size(), 1)); });
+  std::vector<std::int64_t> numbers;
+  for (int refills = 0; at.outbox(); ++refills) {
+    REQUIRE(refills < 30);
+    for (auto ready = at.ready(); !ready.empty(); ready = at.ready()) {
+      for (const MessagePtr& each : ready)
+        if (each->receiver == "account") numbers.push_back(each->number);
+      at.remove(ready);
+    }
+    at.flush();
+    if (const auto wanted = at.wanted_page()) REQUIRE(at.apply(at.read_page(*wanted)));
+  }
+  CHECK(numbers.size() == 1000);
+  CHECK(std::ranges::is_sorted(numbers));
+}
+
+TEST_CASE("a page ends once it is large enough, or at the first message that isn't due soon") {
+  Sender at(GENERATE(from_range(test::engines())));
+  const bool is_large = GENERATE(false, true);
+  at.send(limits::resident_delayed + 500, [&](std::size_t) { return at.message("r", "q", 1h); });
+  at.send(10, [&](std::size_t) {
+    Message made = at.message("r", "q", 0ms);
+    if (is_large) made.body = keys::Value::make(std::string(limits::message_bytes, 'x'));
+    return made;
+  });
+  at.flush();
+  const Refill page = at.read_page(at.wanted_page().value());
+  CHECK(page.messages.size() == (is_large ? limits::resident_bytes / limits::message_bytes : 10));
+  CHECK(page.next);
+}
+
+TEST_CASE("a listing has each message once, even if a refill happens between its pages") {
+  Sender at(GENERATE(from_range(test::engines())));
+  at.send(400, [&](std::size_t i) { return at.message(i < 300 ? "long" : numbered(i)); });
+  at.flush();
+  MessageScan scan{.key = GENERATE("", "k")};
+  std::vector<std::int64_t> numbers;
+  for (;;) {
+    const auto page = list_messages(*at.store, scan, 150);
+    REQUIRE(bool(page));
+    for (const KeyedMessage& each : page->items) numbers.push_back(each.message->number);
+    if (!page->last) break;
+    std::tie(scan.after, scan.after_number) = std::tie(page->last->key, page->last->message->number);
+    if (numbers.size() > 150) continue;
+    at.remove({at.outbox()->messages.begin(), at.outbox()->messages.begin() + 100});
+    at.refill_all();
+  }
+  CHECK(numbers.size() == 400);
+  CHECK(std::ranges::adjacent_find(numbers, std::greater_equal()) == numbers.end());
+}
+
+TEST_CASE("one overdue message in a delayed list doesn't keep due SQL jobs out of a full outbox") {
+  Sender at("file");
+  at.send(1000, [&](std::size_t) { return at.message("r", "q", 1h); });
+  at.send(1, [&](std::size_t) { return at.message("r", "q", 0ms); });
+  CHECK(enqueue::Openings("k", at.outbox(), at.now).due_by.has_value());
+  at.send(1000, [&](std::size_t) { return at.message("r", "q", 0ms); });
+  at.refill_all();
+  CHECK_FALSE(enqueue::Openings("k", at.outbox(), at.now).due_by.has_value());
 }
 
 TEST_CASE("a list whose rows another program has deleted goes away") {
