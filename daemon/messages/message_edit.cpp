@@ -165,6 +165,18 @@ std::optional<api::Problem> refuse_unspilling_in_turn(const Outbox& outbox) {
       .remedy = "Cancel fewer messages in one turn, or cancel them outside of a turn."};
 }
 
+// Messages for a later time don't count, because waiting wouldn't make room among those.
+bool has_enough_work(const OutboxPtr& outbox, WallTime now) {
+  std::size_t due = 0;
+  Outbox::Usage due_or_failing;
+  for (const MessagePtr& each : messages_of(outbox)) {
+    due += each->due <= now;
+    if (each->due <= now || each->failures > 0) due_or_failing.add(*each);
+  }
+  return due >= limits::outbox_messages / 4 || due_or_failing.count >= limits::outbox_messages ||
+         due_or_failing.bytes >= limits::outbox_bytes;
+}
+
 std::size_t spilled_messages_in(std::size_t bytes, const OutboxPtr& outbox) {
   std::int64_t largest_average = 1;
   if (outbox)
@@ -528,10 +540,7 @@ std::optional<keys::Change> MessageEdit::change_for_cancel_or_retry(const keys::
   else if (is_retry())
     refusal_ = refuse_growth(context_, outbox, changes);
   // Retried dead letters are always resident, and must not use up the memory that the key needs for new messages.
-  const auto due =
-      std::ranges::count_if(messages_of(outbox), [now](const MessagePtr& each) { return each->due <= now; });
-  if (is_retry() && !chosen_dead_letters.empty() &&
-      (refusal_ || std::cmp_greater_equal(due, limits::outbox_messages / 4) || (outbox && outbox->is_full())))
+  if (is_retry() && !chosen_dead_letters.empty() && (refusal_ || has_enough_work(outbox, now)))
     refusal_ = outbox_full_error(*chosen_dead_letters.front());
   if (needs_dead_letters_ || needs_unspilling_ || refusal_ || (changes.empty() && !change.alarm && !staged_))
     return std::nullopt;

@@ -217,7 +217,11 @@ class Judge {
       if (message.kind != Operation::Kind::message || !is_committed(message.parent)) continue;
       if (message.began > history_.run(message.parent).span.end) continue;  // it may be stored on its own
       // The member that replaces a message can't know that another owner of the outbox is still delivering it.
-      if (message.may_be_replaced && history_.has_failure_of_members({message.began, run->span.end}))
+      const auto hides_owner = [](const Fault& fault) {
+        return !fault.is_planned() && !fault.is_of_store() && fault.kind != Fault::Kind::app_crash &&
+               fault.kind != Fault::Kind::app_hang;
+      };
+      if (message.may_be_replaced && history_.has_fault({message.began, run->span.end}, hides_owner))
         continue;
       const std::string& sender = operation_of(history_.run(message.parent)).key;
       const std::pair sent(positions_[message.parent], message.id);

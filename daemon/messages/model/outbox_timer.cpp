@@ -34,6 +34,14 @@ bool has_one_attempt_left(const Message& message) {
   return most > 0 && message.attempts.runs + 1 >= most;
 }
 
+// A few ordered messages aren't a backlog, and still go before the delayed ones that were sent with them.
+bool has_backlog_behind(const Outbox& outbox, const MessagePtr& message) {
+  const MessagePtr* next = &message;
+  for (std::size_t count = 0; next != nullptr && count < limits::refill_min / 2; ++count)
+    next = outbox.successor_of(**next);
+  return next != nullptr;
+}
+
 }  // namespace
 
 // Sets the timer to fire no later than `latest`. If it is already set for another queue, only the row can tell which of
@@ -183,11 +191,15 @@ OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now,
            });
   };
   const auto is_stored = [&](const Message& message) { return is_resident(stored_outbox, message); };
+  const auto ahead_of_backlog = [&](const std::string& receiver, Instant at) {
+    return at <= now.steady && backlog_went_last_.contains(receiver) ? at - 2 * limits::timeout_max : at;
+  };
   NextMessage first;
   if (const WallTime alarm = record.row.alarm;
       alarm != WallTime{} && is_wanted(alarm_queue) && has_capacity_for(record.name, alarm_queue))
-    first.at = std::max(time_of(alarm_due(record.row)),
-                        backoff_.alarm == alarm_id(alarm) ? backoff_.until : Instant::min());
+    first.at = ahead_of_backlog(
+        record.name, std::max(time_of(alarm_due(record.row)),
+                              backoff_.alarm == alarm_id(alarm) ? backoff_.until : Instant::min()));
   std::optional<std::string_view> full_queue;  // saves checking the same queue for each receiver of a fan-out
   // This runs several times for each delivery, so most of a fan-out has to be ruled out cheaply.
   const std::string_view only_queue =
@@ -206,8 +218,9 @@ OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now,
     const MessagePtr& message = *next;
     if (paused->has(*message)) return void(first.has_held_back = true);
     const bool is_urgent = message->due <= now.wall && context_.events.is_urgent(*message);
-    Instant at = is_urgent ? Instant::min() : time_of(message->due);
-    if (was_last_ordered_ && message->keeps_order && !is_urgent) at = std::max(at, now.steady);
+    const Instant at = is_urgent              ? Instant::min()
+                       : message->keeps_order ? time_of(message->due)
+                                              : ahead_of_backlog(message->receiver, time_of(message->due));
     // Otherwise a client who joins a room would wait for the close events of all other rooms.
     const std::string_view name =
         is_urgent && is_awaited() ? awaited_queue : std::string_view(message->queue);
@@ -295,7 +308,10 @@ MessagePtr OutboxTimer::claim(std::string_view queue, Now now) {
   }
   if (message) {
     in_flight_.push_back(message);
-    was_last_ordered_ = message->keeps_order;
+    if (message->keeps_order && has_backlog_behind(*outbox_of(key().row.parts), message))
+      backlog_went_last_.insert(message->receiver);
+    else
+      backlog_went_last_.erase(message->receiver);
   }
   set_for_next_message(now);
   return message;

@@ -8,6 +8,7 @@
 #include <atomic>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <functional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -143,8 +144,9 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
   std::atomic<std::size_t>* counted_in_ = nullptr;  // the TimerContext counter that includes this timer
   bool awaits_release_ = false;
   bool has_other_queues_ = false;  // NextMessage::has_other_queues when the timer was set
-  // If so, a due alarm or unordered message goes next. They would otherwise wait for their receiver's whole backlog.
-  bool was_last_ordered_ = false;
+  // The receivers whose last message had a backlog of ordered ones behind it. A due alarm or unordered message for them goes
+  // next, or it would wait for their whole backlog.
+  std::set<std::string> backlog_went_last_;
   std::string next_queue_;  // the queue to join when the timer fires; see Due::queue
   std::vector<std::string> waits_in_;
   // The queues that have ended with DueEnd::elsewhere. Asking them again before something has changed would be a busy loop.

@@ -27,7 +27,7 @@ struct QueueLoad {
 
 // A few stuck messages must not stop their queue just because other queues have used up the outbox's memory.
 bool are_many(Outbox::Usage stuck) {
-  return stuck.count >= limits::refill_min || stuck.bytes >= limits::resident_bytes / 8;
+  return stuck.count >= limits::refill_min || stuck.bytes >= limits::resident_bytes / 2;
 }
 
 }  // namespace

@@ -284,6 +284,22 @@ TEST_CASE("a failing message holds up the later ones to its receiver, and a dead
   CHECK(node.size() == 0);
 }
 
+TEST_CASE("each receiver's backlog takes turns with its unordered messages") {
+  Timers node;
+  for (const char last : std::string("123456789ABC"))
+    node.send({node.message({'a', last}), node.message({'b', last})});
+  node.send({node.message("ax", 1ms), node.message("ay", 1ms)});
+  CHECK(node.fire_all(2ms) == "a1 b1");
+  const auto next_after = [&](const std::string& name) {
+    node.succeed(name, 2ms);
+    return node.fire_all(2ms);
+  };
+  CHECK(next_after("a1") == "ax");
+  CHECK(next_after("b1") == "b2");
+  CHECK(next_after("ax") == "a2");
+  CHECK(next_after("a2") == "ay");
+}
+
 TEST_CASE("a key has a limited number of messages in flight, and other keys do not wait behind them") {
   Timers node;
   std::vector<messages::MessageChange> many;
