@@ -722,7 +722,7 @@ void Scheduler::record_attempt_result(Delivery& delivery, const OwnResult& resul
 // Each change copies the outbox, and one commit often confirms many of its deliveries, so those are removed together.
 void Scheduler::remove_succeeded_messages() {
   std::vector<Delivery*> all = std::exchange(succeeded_, {});
-  std::ranges::stable_sort(all, {}, [](const Delivery* each) -> std::string_view { return each->due.key; });
+  std::ranges::sort(all, {}, [](const Delivery* each) -> std::string_view { return each->due.key; });
   for (auto first = all.begin(); first != all.end();) {
     Delivery& leader = **first;
     const auto last =
