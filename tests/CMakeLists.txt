@@ -71,6 +71,8 @@ check(whole_daemons simulator 5400 ${patient} ${daemons} --count 300 --seconds $
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
   # Only these seeds have gateways, and so poison messages that outlive their host.
   check(whole_daemons_sockets simulator 5400 ${patient} ${daemons} --sockets --count 100 --seconds ${RINGSIDE_SIMULATOR_SECONDS})
+  # In this seed, a grant of permits is lost while the queue's owner takes its receiver to be down.
+  check(whole_daemons_lost_grant simulator 5400 ${patient} ${daemons} --outboxes --seed 8630426)
   check(whole_daemons_year simulator 5400 ${patient} ${daemons} --year)
   check(whole_daemons_same_twice simulator 5400 ${patient} tests/simulator/same_traces.sh ${daemons} ${daemons})
   cases(test_core gossip ${patient} $<TARGET_FILE:test_core>)
