@@ -31,7 +31,7 @@ using AccessId = Id<struct AccessTag>;  // identifies one request for a key; nev
 struct Key;
 class Table;
 
-// Something that an access waits for besides its turn. Other requests may overtake the access meanwhile. Both
+// Something that an access waits for besides its turn. Other requests may overtake the access meanwhile. All
 // functions are called while the key's shard is locked.
 class Condition {
  public:
@@ -40,6 +40,8 @@ class Condition {
   [[nodiscard]] virtual bool is_met(const Key&) = 0;
   // Called when the access waits and the key's row is in memory. Starts whatever will meet the condition.
   virtual void prepare(Table&, Key&, Now) = 0;
+  // Called when the store's row replaces a different one in memory, so what is_met() has seen may be outdated.
+  virtual void start_over() = 0;
 };
 
 // Each kind of traffic has its own places in a key's turn queue, so that a flood of one kind can't get the others

@@ -449,6 +449,8 @@ void Key::take(const Row& found, std::int64_t valid_for_ownership, WallTime now,
     // The other member's change may have added or erased stored responses, so they are looked up again.
     responses = std::make_unique<ResponseIds>(found.version);
     activity->repeats.record_foreign_change(activity->queue.waiting);
+    for (const TurnQueue::Waiting& access : activity->queue.waiting)
+      if (access.condition) access.condition->start_over();
   }
   const bool is_unchanged = row.version == found.version && row.generation == found.generation;
   Parts parts = is_unchanged ? row.parts : found.parts;

@@ -58,6 +58,9 @@ class AfterEarlierCloses final : public keys::Condition {
       outboxes_.listed(table, {key.name, next_due(outbox)}, now);
   }
 
+  // Another member may have confirmed closes that the outdated row didn't have.
+  void start_over() override { closes_.reset(); }
+
  private:
   messages::Outboxes& outboxes_;
   std::optional<EarlierCloses> closes_;
