@@ -6,9 +6,10 @@ import socket
 from urllib.parse import quote
 
 from stores import store_of
-from support import ClusterTest, route, serve
+from support import ClusterTest, has_thread_sanitizer, route, serve
 
-WAIT_SECONDS = 20  # seconds: a bound, not an expectation
+# A bound, not an expectation. Under ThreadSanitizer, a large request that otherwise takes half a second can take 25 s.
+WAIT_SECONDS = 80 if has_thread_sanitizer() else 20
 
 
 def state(host, key, method="GET", body=None, **headers):

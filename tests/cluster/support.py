@@ -35,9 +35,13 @@ def metric(host, name):
     raise KeyError(f"no metric {name}")
 
 
+def has_thread_sanitizer():
+    return BINARY.exists() and b"__tsan_init" in BINARY.read_bytes()
+
+
 def sanitized():
     """Whether the build has a sanitizer, and so needs several times the memory."""
-    return b"__asan_init" in BINARY.read_bytes() or b"__tsan_init" in BINARY.read_bytes()
+    return b"__asan_init" in BINARY.read_bytes() or has_thread_sanitizer()
 
 
 class AppServer(http.server.ThreadingHTTPServer):
