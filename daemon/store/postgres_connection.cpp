@@ -22,6 +22,8 @@ constexpr Millis shortest_poll{1};
 // How often to check for a new endpoint generation while the server is silent. Also the longest poll()
 // timeout.
 constexpr Millis generation_check_interval{250};
+// The server is silent while it stores what it was sent, and one turn may commit 32 MiB of messages.
+constexpr Millis extra_time_per_mib{500};
 constexpr int most_abandoned_polls = 20;
 constexpr auto abandoned_poll_pause = std::chrono::milliseconds(100);
 constexpr auto stalled_search_pause = std::chrono::seconds(1);
@@ -211,6 +213,7 @@ std::int64_t PgRows::number(int row, int column) const {
 bool PgConnection::connect() {
   prepared_names_.clear();
   queued_commands_.clear();
+  queued_bytes_ = 0;
   connection_.reset();  // closed first, because the server may allow few connections
   generation_ = endpoint_->generation();
   const auto settings = endpoint_->next_login();
@@ -308,6 +311,7 @@ void PgConnection::send(const std::string& sql, const PgParameters& parameters) 
   if (!connection_) return;
   const auto& [types, values, lengths, encoded] = parameters;
   const std::vector<int> formats(types.size(), 1);
+  queued_bytes_ += parameters.bytes();
   record_queued_command(libpq()->PQsendQueryParams(connection_.get(), tag_statement(tag_, sql).c_str(),
                                                    static_cast<int>(types.size()), types.data(),
                                                    values.data(), lengths.data(), formats.data(), 1));
@@ -325,6 +329,7 @@ void PgConnection::send_prepared(const std::string& sql, const PgParameters& par
                           sql);
   }
   const std::vector<int> formats(types.size(), 1);
+  queued_bytes_ += parameters.bytes();
   if (connection_)
     record_queued_command(libpq()->PQsendQueryPrepared(connection_.get(), prepared->second.c_str(), count,
                                                        values.data(), lengths.data(), formats.data(), 1));
@@ -401,9 +406,11 @@ bool PgConnection::run_ignoring_error(const std::string& sql) {
 // Reads the results of all queued commands. Returns false if the connection is lost. libpq ends the results
 // of each command with a null, so two in a row mean that it expects nothing more.
 bool PgConnection::receive_results(std::vector<PgRows>& into, const OnRows& on_single_row) {
+  const Millis timeout =
+      timeout_ + extra_time_per_mib * static_cast<int>(std::exchange(queued_bytes_, 0) >> 20);
   int nulls = libpq()->PQpipelineSync(connection_.get()) == 0 ? 2 : 0;
   while (nulls < 2) {
-    if (!wait_for_result()) return false;
+    if (!wait_for_result(timeout)) return false;
     PgRows next(libpq()->PQgetResult(connection_.get()));
     if (next && libpq()->PQresultStatus(next.get()) == PGRES_PIPELINE_SYNC) {
       endpoint_->record_round_trip(Clock::now());
@@ -423,23 +430,23 @@ bool PgConnection::receive_results(std::vector<PgRows>& into, const OnRows& on_s
   return false;
 }
 
-// Waits until all statements are sent and a result can be read.
+// Waits until all statements are sent and a result can be read, or the server has been silent for `timeout`.
 //
 // A quiet socket does not mean that there is nothing to read. OpenSSL takes a whole TLS record of up to 16
 // KiB off the socket, but PQconsumeInput() may have room for only 8 KiB of it, and libpq doesn't tell us that
 // the rest is waiting. PostgreSQL's own records are small enough, but those of a TLS proxy are not. So we
 // consume input after every poll, even one that timed out, and keep the polls short after any activity
 // (decisions/0120).
-bool PgConnection::wait_for_result() {
+bool PgConnection::wait_for_result(Millis timeout) {
   PGconn* const to = connection_.get();
   for (Millis silent{};;) {
     const int unsent = libpq()->PQflush(to);
     if (unsent < 0) break;
     if (unsent == 0 && libpq()->PQisBusy(to) == 0) return true;
     const bool is_outdated = silent >= generation_check_interval && generation_ != endpoint_->generation();
-    if (silent < timeout_ && !is_outdated) {
+    if (silent < timeout && !is_outdated) {
       const Millis pause =
-          std::clamp(std::min(silent, timeout_ - silent), shortest_poll, generation_check_interval);
+          std::clamp(std::min(silent, timeout - silent), shortest_poll, generation_check_interval);
       pollfd socket{libpq()->PQsocket(to), static_cast<short>(unsent > 0 ? POLLIN | POLLOUT : POLLIN), 0};
       const int ready = ::poll(&socket, 1, static_cast<int>(pause.count()));
       silent = ready == 0 ? silent + pause : Millis();

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <numeric>
 #include <optional>
 #include <span>
 #include <string>
@@ -55,6 +56,9 @@ class PgParameters {
   void add(std::span<const std::string> array);
   void add(std::span<const std::int64_t> array);
   [[nodiscard]] std::size_t size() const { return types_.size(); }
+  [[nodiscard]] std::size_t bytes() const {
+    return std::accumulate(lengths_.begin(), lengths_.end(), std::size_t{0});
+  }
 
  private:
   friend class PgConnection;
@@ -118,7 +122,8 @@ class PgConnection {
   // Call after a read-only round trip has failed. It permits await_abandoned_statement() to cancel the
   // statement if it is still running.
   void allow_cancel() { abandoned_only_reads_ = has_abandoned_statement(); }
-  // Sets how long the server may be silent before a statement is abandoned. Returns the previous value.
+  // Sets how long the server may be silent before a statement is abandoned. A round trip that sends megabytes
+  // gets more time. Returns the previous value.
   Millis set_timeout(Millis timeout) { return std::exchange(timeout_, timeout); }
 
   // Queues a statement for results(). The parameters are copied.
@@ -179,7 +184,7 @@ class PgConnection {
   [[nodiscard]] std::optional<std::vector<PgRows>> results(const OnRows& on_single_row);
   // These three return false if the connection is lost.
   [[nodiscard]] bool receive_results(std::vector<PgRows>& into, const OnRows& on_single_row = {});
-  [[nodiscard]] bool wait_for_result();
+  [[nodiscard]] bool wait_for_result(Millis timeout);
   void record_failure(std::string_view sqlstate, std::string_view message);
   void record_statement_error(const PGresult* error);
   [[nodiscard]] bool run_ignoring_error(const std::string& sql);
@@ -199,6 +204,7 @@ class PgConnection {
   std::uint64_t prepared_name_count_ = 0;              // counter for unique names of prepared statements
   // One item per queued command: the SQL that it prepares, or "" if it executes a statement.
   std::vector<std::string> queued_commands_;
+  std::size_t queued_bytes_ = 0;  // the size of their parameters
   Failure failure_;
   std::string message_, sqlstate_;
 };
