@@ -110,6 +110,9 @@ struct TurnQueue {
     // Access::condition was checked and is not met. The request keeps its position in the queue meanwhile, but
     // others may overtake it.
     bool is_held_back = false;
+    bool has_met_condition = false;  // final, unless the row turns out to be outdated
+
+    [[nodiscard]] bool awaits_condition() const { return condition && !has_met_condition; }
   };
 
   std::vector<Running> running;

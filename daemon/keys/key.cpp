@@ -106,8 +106,8 @@ Begun Key::begin(Access access, Now now, StateSnapshot& snapshot, KeyContext& co
 
 // Call only when the access is otherwise ready to run, because a condition may remember what it saw first.
 bool Key::is_held_back(TurnQueue::Waiting& access) const {
-  access.is_held_back = access.condition && !access.condition->is_met(*this);
-  if (!access.is_held_back) access.condition.reset();
+  access.is_held_back = access.awaits_condition() && !access.condition->is_met(*this);
+  access.has_met_condition = !access.is_held_back;
   return access.is_held_back;
 }
 
@@ -449,8 +449,10 @@ void Key::take(const Row& found, std::int64_t valid_for_ownership, WallTime now,
     // The other member's change may have added or erased stored responses, so they are looked up again.
     responses = std::make_unique<ResponseIds>(found.version);
     activity->repeats.record_foreign_change(activity->queue.waiting);
-    for (const TurnQueue::Waiting& access : activity->queue.waiting)
+    for (TurnQueue::Waiting& access : activity->queue.waiting) {
+      access.has_met_condition = false;
       if (access.condition) access.condition->start_over();
+    }
   }
   const bool is_unchanged = row.version == found.version && row.generation == found.generation;
   Parts parts = is_unchanged ? row.parts : found.parts;

@@ -439,7 +439,7 @@ void Table::end_hold(std::string_view name) {
 void Table::prepare_conditions(Key& key, Now now) {
   if (!key.known) return;
   for (const TurnQueue::Waiting& access : key.activity->queue.waiting)
-    if (access.condition) return access.condition->prepare(*this, key, now);
+    if (access.awaits_condition()) return access.condition->prepare(*this, key, now);
 }
 
 Attachment& Table::attach(Key& key, TypeTag type, std::unique_ptr<Attachment> attachment) {

@@ -155,8 +155,8 @@ std::size_t OutboxTimer::expected_changes() const {
 }
 
 bool OutboxTimer::is_awaited() const {
-  const auto has_condition = [](const keys::TurnQueue::Waiting& each) { return each.condition != nullptr; };
-  return key().activity && std::ranges::any_of(key().activity->queue.waiting, has_condition);
+  return key().activity &&
+         std::ranges::any_of(key().activity->queue.waiting, &keys::TurnQueue::Waiting::awaits_condition);
 }
 
 // A message isn't delivered until it is stored, because the change that sent it may still be dropped. The

@@ -265,6 +265,35 @@ TEST_CASE("an open waits for an announced close until it is delivered or withdra
   CHECK(room.events() == "101 runs");
 }
 
+TEST_CASE("an open that only waits for its turn goes behind a close that a newer row reveals") {
+  Room room;
+  const Access onlooker{.takes_turn = false, .reads_only = true};
+  Access announcement = onlooker;
+  announcement.marker = closing_marker(here);
+  REQUIRE(room.begin(100, "k", announcement) == Begun::runs);
+  REQUIRE(room.begin_open(101) == Begun::waits);
+  REQUIRE(room.begin(102) == Begun::runs);
+  room.table.end("k", {100}, room.now);
+
+  SocketNode other;
+  other.store = room.store;
+  REQUIRE(other.begin(1) == Begun::waits);
+  other.read();
+  const Change close{.operations =
+                         socket_ops({SendToSocket{there, {Payload::Kind::close, Value::make({}), 1000}}})};
+  REQUIRE(other.table.commit("k", {1}, &close, other.now) == Committed::waits);
+  other.write(other.take());
+
+  room.store = other.store;
+  ++room.ownership;  // so that the next request reads the row again
+  REQUIRE(room.begin(103, "k", onlooker) == Begun::waits);
+  room.read();
+  room.unchanged(102);
+  CHECK(room.events().find("101 runs") == std::string::npos);
+  room.commit({.delivered = room.stored_outbox()->messages.front()->id});
+  CHECK(room.events() == "101 runs");
+}
+
 TEST_CASE("deferred messages are stored once, and go in order before their socket's close") {
   Room room;
   for (const std::int64_t number : {1, 1, 2})
