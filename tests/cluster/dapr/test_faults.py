@@ -339,10 +339,10 @@ class Reminders(Sidecar):
         release = threading.Event()
         self.addCleanup(release.set)
         self.app.answer = lambda request: (200, b"") if release.wait() else None
-        for number in range(3 * WAIT_SECONDS):
+        for number in range(60):
             self.assertEqual(self.ask("PUT", f"x/reminders/r{number}", {"dueTime": "2020-01-01T00:00:00Z"}).status, 204)
         release.set()
-        self.wait(lambda: len({request.path for request in self.app.got("remind")}) == 3 * WAIT_SECONDS, "all reminders come")
+        self.wait(lambda: len({request.path for request in self.app.got("remind")}) == 60, "all reminders come")
 
 
 class StaleInstances(Sidecar):

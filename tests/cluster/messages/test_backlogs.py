@@ -182,8 +182,8 @@ class BacklogsOnServer(Core, SharedMembersOnServer):
     def test_a_large_commit_gets_more_time_than_a_small_one(self):
         """A small commit is abandoned after 3 s. The trigger plays a busy server that takes longer to store 25 MiB."""
         key = self.key(self.a)
-        self.sql(f"""CREATE FUNCTION slowly() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.035); RETURN NULL; END';
-                     CREATE TRIGGER slowly AFTER INSERT ON ringside_messages FOR EACH ROW WHEN (NEW.key = '{key}') EXECUTE FUNCTION slowly()""")
+        self.sql("CREATE FUNCTION slowly() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.035); RETURN NULL; END'")
+        self.sql(f"CREATE TRIGGER slowly AFTER INSERT ON ringside_messages FOR EACH ROW WHEN (NEW.key = '{key}') EXECUTE FUNCTION slowly()")
         self.addCleanup(self.sql, "DROP FUNCTION slowly CASCADE")
         self.send_all(key, [{"send": "nobody", "path": "/in", "text": "x" * 256 * 1024, "delay": "1h"}] * 100)
         self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").json(), {"messages": 100})

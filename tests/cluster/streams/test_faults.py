@@ -49,7 +49,7 @@ class Faults(StreamSteps, OwnMembers):
         stalled.sendall(f"GET {path_of('large')}?offset=-1&live=sse HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
         stalled.recv(1)
         b.daemon.kill(signal.SIGTERM)
-        self.assertEqual(b.daemon.wait(WAIT_SECONDS - 5), 0)  # a request for a page would end by itself after 20 s
+        self.assertEqual(b.daemon.wait(15), 0)  # a request for a page would end by itself after 20 s
         for key, stayed, left in zip(keys, staying, leaving):
             self.assertEqual(left.wait_end(), "ended")
             self.append(key, b"1")
