@@ -1,4 +1,29 @@
 # Compiler options: warnings, sanitizers, and two optional tools that speed up rebuilds.
+
+# GCC 16 is newer than the C++ library of the systems that ringside runs on, so a program must bring its own (decision 0141).
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  set(gcc ${CMAKE_CXX_COMPILER})
+  if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16 AND NOT CMAKE_CROSSCOMPILING)
+    message(FATAL_ERROR "ringside needs GCC 16, but ${gcc} is ${CMAKE_CXX_COMPILER_VERSION}. "
+                        "Delete ${CMAKE_BINARY_DIR} and build with scripts/dev or scripts/install, which fetch GCC 16.")
+  endif()
+else()
+  set(gcc g++)
+  execute_process(COMMAND ${gcc} -print-libgcc-file-name OUTPUT_VARIABLE libgcc COMMAND_ERROR_IS_FATAL ANY)
+  cmake_path(GET libgcc PARENT_PATH gcc_folder)
+  add_compile_options(--gcc-install-dir=${gcc_folder}) # clang would use the C++ library of the system's GCC
+  add_link_options(--gcc-install-dir=${gcc_folder})
+endif()
+if(RINGSIDE_SANITIZE)
+  # The sanitizers intercept functions of the C++ library, which they can only do in a shared one.
+  execute_process(COMMAND ${gcc} -print-file-name=libstdc++.so OUTPUT_VARIABLE library OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+  file(REAL_PATH ${library} library)
+  cmake_path(GET library PARENT_PATH CMAKE_BUILD_RPATH)
+elseif(NOT CMAKE_CROSSCOMPILING)
+  # Debian's shared libraries still load the system's copy. Ours is hidden from them, so that they don't use parts of both.
+  add_link_options(-static-libstdc++ LINKER:--exclude-libs,libstdc++.a)
+endif()
+
 find_program(RINGSIDE_CCACHE ccache)
 if(RINGSIDE_CCACHE AND NOT RINGSIDE_PGO) # ccache would rewrite the paths in one step only, and the profile would not fit
   # Paths in the checkout are treated as relative, so that a clone elsewhere can use the cache.
@@ -27,7 +52,6 @@ target_compile_options(ringside_warnings INTERFACE
   -Wall -Wextra -Wconversion -Wold-style-cast -Wnon-virtual-dtor
   # Files that are compiled together see each other's private names. Shadowing them or using them in a type is no error.
   $<IF:$<BOOL:${RINGSIDE_UNITY}>,$<$<CXX_COMPILER_ID:GNU>:-Wshadow=local$<SEMICOLON>-Wno-subobject-linkage>,-Wshadow>
-  $<$<AND:$<CXX_COMPILER_ID:GNU>,$<VERSION_LESS:$<CXX_COMPILER_VERSION>,13>>:-Wno-restrict> # false alarms of GCC 12 on std::string
   $<$<BOOL:${RINGSIDE_WERROR}>:-Werror>)
 
 add_compile_options(-fno-omit-frame-pointer -ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
@@ -62,7 +86,7 @@ if(RINGSIDE_PGO STREQUAL "generate")
 elseif(RINGSIDE_PGO STREQUAL "use")
   # Threads count without locks, so counts need correction. Code that the training has not run is optimised as usual.
   set(RINGSIDE_FOR_SPEED -O3 -fprofile-use -fprofile-correction -fprofile-partial-training -Werror=missing-profile -flto)
-  add_link_options(-flto=auto -Wno-stringop-overread -Wno-stringop-overflow) # false alarms of GCC 12 on std::string
+  add_link_options(-flto=auto -Wno-stringop-overread -Wno-stringop-overflow) # false alarms on std::string
 endif()
 if(RINGSIDE_PGO)
   set(RINGSIDE_FOR_CODECS ${RINGSIDE_FOR_SPEED})
@@ -72,7 +96,7 @@ if(RINGSIDE_SANITIZE)
   add_compile_options(-fsanitize=${RINGSIDE_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${RINGSIDE_SANITIZE})
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-    add_compile_options(-Wno-maybe-uninitialized) # false alarms of GCC 12 under sanitizers
+    add_compile_options(-Wno-maybe-uninitialized) # false alarms under sanitizers
     if(RINGSIDE_SANITIZE MATCHES "thread")
       add_compile_options(-Wno-tsan) # Asio's fences
     endif()

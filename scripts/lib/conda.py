@@ -1,4 +1,4 @@
-"""Programs for tests that Debian does not have. They come from conda-forge, into ~/.cache/ringside, on first use."""
+"""Programs that Debian does not have, or only in an old version. They come from conda-forge, into ~/.cache/ringside, on first use."""
 import hashlib
 import os
 import pathlib

@@ -75,7 +75,7 @@ def failed_steps(copy, sample):
         "configure": ["cmake", "--preset", "dev"],
         "build": ["ninja", "-C", build],
         "unit tests": ["ctest", "--test-dir", build, "-L", "^(unit|clocks)$", "-E", "_on_epoll$", "--no-tests=error", "--output-on-failure"],
-        "process tests": ["pytest-3", *process_tests(copy, sample), "-m", MARKERS, "-n", 3, "--timeout=900", "--quiet"],
+        "process tests": ["pytest", *process_tests(copy, sample), "-m", MARKERS, "-n", 3, "--timeout=900", "--quiet"],
     }
     for name, words in steps.items():
         command = [str(word) for word in words]

@@ -18,7 +18,7 @@ BUILD = pathlib.Path(os.environ.get("RINGSIDE_BUILD") or ROOT / "build") / "asan
 SOURCES = ROOT / "tests" / "fuzz"
 CANARY = "canary"
 ENVIRONMENT = {**os.environ, "UBSAN_OPTIONS": "print_stacktrace=1", "ASAN_OPTIONS": "detect_stack_use_after_return=1",
-               "ASAN_SYMBOLIZER_PATH": "/usr/bin/llvm-symbolizer-19"}
+               "ASAN_SYMBOLIZER_PATH": "/usr/bin/llvm-symbolizer-22"}
 
 
 def all_targets():

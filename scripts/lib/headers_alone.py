@@ -28,7 +28,7 @@ def flags():
 
 
 def main():
-    common = ["g++", "-std=c++20", "-fsyntax-only", "-Wall", "-Wextra", f"-I{ROOT}", *flags()]
+    common = ["g++", "-std=c++23", "-fsyntax-only", "-Wall", "-Wextra", f"-I{ROOT}", *flags()]
     headers = sorted(p for top in ("proto", "daemon", "tests") for p in (ROOT / top).rglob("*.hpp"))
 
     def check(header):

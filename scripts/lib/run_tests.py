@@ -135,7 +135,7 @@ def pytest(where, files, markers, workers, **settings):
         if preset != "release":
             options = f"log_path={RESULTS}/report-{preset}:handle_abort=1:halt_on_error=1:print_stacktrace=1"
             environment |= {f"{name}_OPTIONS": options for name in ("ASAN", "UBSAN", "TSAN")}
-        ended = run(step, ["pytest-3", *files, "-m", markers, "-n", workers, f"--timeout={TEST_SECONDS}", "--quiet", "--durations=10",
+        ended = run(step, ["pytest", *files, "-m", markers, "-n", workers, f"--timeout={TEST_SECONDS}", "--quiet", "--durations=10",
                            "--continue-on-collection-errors", f"--junitxml={junit}"], environment, shown=True)
         reports = [Result(where, f"the sanitizer's {file.name}", "failed", file.read_text(errors="replace"))
                    for file in sorted(RESULTS.glob(f"report-{preset}.*"))]

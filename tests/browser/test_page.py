@@ -1,4 +1,4 @@
-"""The page at /ui as people use it, in Chromium. Needs Debian's packages chromium, chromium-driver and python3-selenium.
+"""The page at /ui as people use it, in Chromium. Needs Debian's packages chromium and chromium-driver.
 
 With RINGSIDE_SCREENSHOTS=FOLDER one test also writes the picture of the ring: config/guide/images. test_key_page.py has the view of one key.
 """
@@ -30,7 +30,7 @@ except ImportError:
     webdriver = Keys = None
 
 MISSING = [name for name, there in (("chromium", shutil.which("chromium")), ("chromium-driver", shutil.which("chromedriver")),
-                                    ("python3-selenium", webdriver)) if not there]
+                                    ("selenium", webdriver)) if not there]
 COUNTER = [sys.executable, ROOT / "tests" / "apps" / "counter.py"]
 MARKUP = "<img src=x>"
 WAIT_SECONDS = 20  # seconds: a bound, not an expectation

@@ -29,8 +29,7 @@ KINDS = {"sh", "console", "python", "js", "go", "ruby", "yaml", *SAMPLES}
 PROGRAMS = {"python": ["python3", "program.py"], "js": ["node", "program.mjs"], "ruby": ["ruby", "program.rb"],
             "go": ["go", "run", "program.go"]}
 NEW_SHELL = "<!-- a new shell -->"
-# The frameworks of the examples are Debian's packages. Another python3 or node on the machine would not find them by itself.
-SYSTEM_PROGRAMS, NODE_MODULES = "/usr/bin", "/usr/share/nodejs"
+NODE_MODULES = "/usr/share/nodejs"  # has Debian's Express, which only Debian's own node would find by itself
 FRAMEWORKS = {"fastapi": ["python3", "-c", "import fastapi, httpx, pytest, uvicorn"], "express": ["node", "-e", "require('express')"],
               "websocket": ["python3", "-c", "import websocket"]}
 
@@ -80,7 +79,7 @@ def played_blocks(document):
 
 def reader_environment():
     environment = {k: v for k, v in os.environ.items() if not k.startswith(("RINGSIDE_", "PYTEST_", "OTEL_"))}
-    return environment | {"PATH": f"{SYSTEM_PROGRAMS}:{environment['PATH']}", "NODE_PATH": NODE_MODULES}
+    return environment | {"NODE_PATH": NODE_MODULES}
 
 
 @functools.cache

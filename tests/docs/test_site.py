@@ -91,7 +91,7 @@ class QuietHandler(http.server.SimpleHTTPRequestHandler):
         pass
 
 
-@unittest.skipUnless(HAS_BROWSER, "chromium, chromium-driver or python3-selenium is not installed (scripts/bootstrap all)")
+@unittest.skipUnless(HAS_BROWSER, "chromium, chromium-driver or selenium is not installed (scripts/bootstrap all)")
 class InBrowser(unittest.TestCase):
     def setUp(self):
         server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(QuietHandler, directory=built()[0]))

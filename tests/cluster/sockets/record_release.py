@@ -1,4 +1,4 @@
-"""Writes the fixtures of the program's version: `pytest-3 tests/cluster/sockets/record_release.py`. It replaces no file.
+"""Writes the fixtures of the program's version: `pytest tests/cluster/sockets/record_release.py`. It replaces no file.
 
 proto/vectors/releases/README.md describes them. No test run includes this file.
 """
