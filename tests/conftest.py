@@ -70,8 +70,8 @@ def end_of_file(request):
 
 @pytest.fixture(autouse=True)
 def sub_tests(request):
-    """Makes `subTest` name its parameters and go on after a failure. pytest 7 does neither. pytest-subtests 0.9 cannot send
-    most parameters from a worker, and reports a failure as a skip if an earlier subtest was skipped."""
+    """Makes `subTest` name its parameters and go on after a failure. pytest's own support reports each subtest as a
+    result of its own, but the list of accepted skips and the final count go by whole tests."""
     test, failed, skipped = request.instance, [], []
 
     @contextlib.contextmanager

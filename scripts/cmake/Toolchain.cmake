@@ -24,6 +24,10 @@ elseif(NOT CMAKE_CROSSCOMPILING)
   add_link_options(-static-libstdc++ LINKER:--exclude-libs,libstdc++.a)
 endif()
 
+# conda-forge configures its libstdc++ for a glibc without pthread_cond_clockwait(). A condition variable then turns a deadline on the steady
+# clock into one on the wall clock, so setting the clock back would stall the store's threads. The simulator fails without this.
+add_compile_definitions(_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1)
+
 find_program(RINGSIDE_CCACHE ccache)
 if(RINGSIDE_CCACHE AND NOT RINGSIDE_PGO) # ccache would rewrite the paths in one step only, and the profile would not fit
   # Paths in the checkout are treated as relative, so that a clone elsewhere can use the cache.
@@ -45,6 +49,8 @@ find_program(RINGSIDE_MOLD mold)
 if(RINGSIDE_MOLD AND NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND NOT CMAKE_CROSSCOMPILING)
   add_link_options(-fuse-ld=mold)
 endif()
+
+add_link_options(LINKER:--as-needed) # the default of Debian's GCC, but not of others
 
 # Only for our code: third-party code (llhttp) is compiled without these warnings.
 add_library(ringside_warnings INTERFACE)

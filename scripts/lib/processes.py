@@ -12,10 +12,18 @@ import socket
 import subprocess
 import time
 
-_libc = ctypes.CDLL(None)
+_libc = ctypes.CDLL(None, use_errno=True)
 _PORTS_IN_BLOCK = 64
 _ports = []  # reserved, and not given out yet
 _locks = []  # one socket for each reserved block
+
+
+def pidfd_open(pid):
+    """A descriptor that becomes readable when the process ends. conda-forge's Python lacks os.pidfd_open()."""
+    descriptor = _libc.pidfd_open(pid, 0)
+    if descriptor < 0:
+        raise OSError(ctypes.get_errno(), f"pidfd_open({pid})")
+    return descriptor
 
 
 def die_with_parent():

@@ -23,6 +23,8 @@ import tempfile
 import threading
 from dataclasses import dataclass
 
+import processes
+
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 SAMPLES = {"dockerfile", "text", "mermaid", "json", "http", "cpp"}
 KINDS = {"sh", "console", "python", "js", "go", "ruby", "yaml", *SAMPLES}
@@ -185,7 +187,7 @@ class Shell:
         self.fd = child_end
         self.run("set -m; shopt -s expand_aliases; ip link set lo up")
         bash = pathlib.Path(f"/proc/{self.child.pid}/task/{self.child.pid}/children").read_text(encoding="ascii")
-        self.bash = os.pidfd_open(int(bash))
+        self.bash = processes.pidfd_open(int(bash))
 
     def run(self, command, timeout=180):
         """Exit code and output of one command; its background processes continue. 124: it took too long, and the shell has

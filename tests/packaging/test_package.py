@@ -90,6 +90,13 @@ class ManualPages(unittest.TestCase):
 
 
 class Linked(unittest.TestCase):
+    def test_no_stream_or_locale_is_passed_to_a_shared_library(self):
+        """Those libraries use another copy of libstdc++, which numbers the facets of a locale differently (decision 0141)."""
+        code, out = run("nm", "--dynamic", "--undefined-only", "--demangle", BINARY)
+        self.assertEqual(code, 0, out)
+        self.assertIn("spdlog::", out)
+        self.assertEqual([line for line in out.splitlines() if re.search(r"std::\w*(stream|locale)", line) and "@GLIBCXX" not in line], [])
+
     def test_every_library_that_the_binary_wants_is_in_the_reference(self):
         code, out = run("objdump", "-p", BINARY)
         self.assertEqual(code, 0, out)

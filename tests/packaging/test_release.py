@@ -45,7 +45,8 @@ class Packages(unittest.TestCase):
         runtimes = {pathlib.Path(line).name for line in run("dpkg-query", "--listfiles", "libc6", "libstdc++6", "libgcc-s1")[1].splitlines()}
         for store, library in ((f"postgres://127.0.0.1:{free_port()}/none", "libpq.so.5"), (f"file:{self.folder}/state.db", "libsqlite3.so.0")):
             _, out = run(self.link, "state", "check", store, "--write", env={**clean_environment(), "LD_DEBUG": "libs"})
-            loaded = {pathlib.Path(path).resolve() for path in re.findall(r"calling init: (/.*\.so.*)", out)}
+            files = map(pathlib.Path, re.findall(r"calling init: (/.*\.so.*)", out))
+            loaded = {file.parent.resolve() / file.name for file in files}
             self.assertIn(self.tree / "libexec" / "ringside" / library, loaded)
             self.assertEqual([path for path in loaded if (self.tree in path.parents) == (path.name in runtimes)], [])
 
@@ -67,8 +68,9 @@ class Packages(unittest.TestCase):
     @on_debian_12
     def test_the_check_for_rhel_9_finds_newer_symbols_and_packed_relocations(self):
         self.assertEqual(packages.too_new(self.tree), [])
-        self.assertIn("GLIBC_2.36 (arc4random)", elf.too_new(run("g++", "-print-file-name=libstdc++.so.6")[1].strip()))
-        self.assertIn(f"GLIBCXX_3.4.30 ({elf.WAIT})", elf.too_new(BINARY))
+        libraries = pathlib.Path(f"/usr/lib/{elf.machine(BINARY)}-linux-gnu")
+        self.assertIn("GLIBC_2.36 (arc4random)", elf.too_new(libraries / "libstdc++.so.6.0.30"))
+        self.assertIn(f"GLIBCXX_3.4.30 ({elf.WAIT})", elf.too_new(libraries / "libspdlog.so.1.10"))
         self.assertEqual("GLIBC_ABI_DT_RELR ()" in elf.too_new(BINARY), "(RELR)" in elf.read(BINARY, "--dynamic"))
 
     @on_debian_12

@@ -197,6 +197,11 @@ REPLACE(pthread_cond_clockwait, int, void* condition, pthread_mutex_t* mutex, cl
   return await_condition(condition, mutex, time_of_steady(*end));
 }
 
+// Reached if the C++ library waits by the wall clock for a steady deadline (scripts/cmake/Toolchain.cmake).
+REPLACE(pthread_cond_timedwait, int, void*, pthread_mutex_t*, const timespec*) {
+  not_simulated("a wait by the wall clock");
+}
+
 REPLACE(pthread_cond_signal, int, void* condition) {
   waiting_for(condition).wake_one();
   return 0;
