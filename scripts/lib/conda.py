@@ -12,7 +12,7 @@ import unittest
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "ringside"
 SYSTEM_AUTHORITIES = pathlib.Path("/etc/ssl/certs/ca-certificates.crt")
 # The conda project's own library. Unlike conda and micromamba, it is on PyPI.
-INSTALLER = "py-rattler==0.30.0"
+INSTALLER = "py-rattler==0.30.2"
 INSTALL = """
 import asyncio, os, sys, rattler
 async def install(target, cache, *packages):

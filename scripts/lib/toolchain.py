@@ -46,9 +46,9 @@ def plain(*names):
 
 
 TOOLS = [
-    # conda's compilers bring their own glibc. The option makes them use the system's, with its headers and libraries.
+    # By default, conda's compilers use a glibc of their own, and make every program search their folder for libraries.
     Tool("GCC", "build", "16", "g++ -dumpversion", f"gxx_impl_{CONDA_PLATFORM}=16",
-         {**{name: f"{GCC}-{name} --sysroot=/" for name in ("cc", "c++", "gcc", "g++")},
+         {**{name: f"{GCC}-{name} --sysroot=/ -specs=builtin.specs" for name in ("cc", "c++", "gcc", "g++")},
           **{name: f"{GCC}-{name}" for name in ("gcc-ar", "gcc-ranlib")}}),
     Tool("CMake", "build", "4.4", "cmake --version", "cmake=4.4", plain("cmake", "cpack", "ctest")),
     Tool("Python", "build", "3.15", "python3 --version", "python=3.15", plain("python3")),
