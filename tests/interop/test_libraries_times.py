@@ -93,5 +93,5 @@ class Times(SharedMembers):
         if not shutil.which("go"):
             self.skipTest("there is no Go compiler")
         (self.shared_folder / "main.go").write_text(GO)
-        (self.shared_folder / "go.mod").write_text(f'module app\ngo 1.19\nrequire ringside v0.0.0\nreplace ringside => "{CLIENTS / "go"}"\n')
+        (self.shared_folder / "go.mod").write_text(f'module app\ngo 1.27\nrequire ringside v0.0.0\nreplace ringside => "{CLIENTS / "go"}"\n')
         self.check(["go", "run", "."], self.shared_folder)

@@ -1,6 +1,6 @@
 module saga
 
-go 1.19
+go 1.27
 
 require ringside v0.0.0
 

@@ -207,8 +207,7 @@ var transientCodes = map[Error]bool{"app_down": true, "app_error": true, "circui
 	"state_not_stored": true, "state_unconfirmed": true, "store_unreachable": true}
 
 func isRetryable(err error, isIdempotent bool) bool {
-	var refusal *ResponseError
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*ResponseError](err); ok {
 		return transientCodes[refusal.Code] && (refusal.wasNotExecuted || isIdempotent)
 	}
 	return isIdempotent && err != errNoAddress || neverConnected(err)

@@ -21,7 +21,7 @@ func encode(value any) json.RawMessage {
 	return bytes.TrimSpace(text.Bytes())
 }
 
-var jsonMarshaler, textMarshaler = reflect.TypeOf((*json.Marshaler)(nil)).Elem(), reflect.TypeOf((*encoding.TextMarshaler)(nil)).Elem()
+var jsonMarshaler, textMarshaler = reflect.TypeFor[json.Marshaler](), reflect.TypeFor[encoding.TextMarshaler]()
 
 // checkLossless refuses what encoding/json silently damages: it drops unexported fields, and replaces invalid UTF-8.
 func checkLossless(value reflect.Value) {
@@ -80,7 +80,7 @@ func decode(text []byte, into any) error {
 func useFloats(value reflect.Value) {
 	switch value.Kind() {
 	case reflect.Interface:
-		if inner := value.Elem(); !value.CanSet() || !inner.IsValid() || inner.Type() != reflect.TypeOf(json.Number("")) {
+		if inner := value.Elem(); !value.CanSet() || !inner.IsValid() || inner.Type() != reflect.TypeFor[json.Number]() {
 			useFloats(inner)
 		} else if number, ok := exactFloat(inner.String()); ok && value.NumMethod() == 0 {
 			value.Set(reflect.ValueOf(number))

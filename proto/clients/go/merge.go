@@ -2,6 +2,7 @@ package ringside
 
 import (
 	"encoding/json"
+	"maps"
 	"reflect"
 	"strings"
 )
@@ -57,9 +58,7 @@ func (m *merger) merge(original, before, after any) any {
 				unknown[name] = member
 			}
 		}
-		for name, member := range unknown {
-			after[name] = member
-		}
+		maps.Copy(after, unknown)
 	case []any:
 		original, _ := original.([]any)
 		before, _ := before.([]any)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 )
@@ -50,7 +51,7 @@ func (h *heldResponse) withInterfaces() http.ResponseWriter {
 	return h
 }
 
-// find looks for an optional interface as http.ResponseController does, which Go 1.19 lacks.
+// find looks for an optional interface as http.ResponseController does, but without calling it.
 func find[T any](w http.ResponseWriter) (T, bool) {
 	found, ok := w.(T)
 	if wrapper, isWrapper := w.(interface{ Unwrap() http.ResponseWriter }); !ok && isWrapper {
@@ -110,18 +111,12 @@ func (f flusher) Flush() { f.FlushError() }
 
 // FlushError is what a ResponseController calls.
 func (h *heldResponse) FlushError() error {
-	reporting, canReport := find[interface{ FlushError() error }](h.inner)
-	plain, canFlush := find[http.Flusher](h.inner)
+	_, canReport := find[interface{ FlushError() error }](h.inner)
+	_, canFlush := find[http.Flusher](h.inner)
 	if !canReport && !canFlush {
 		return http.ErrNotSupported
 	}
-	flush := func() error {
-		if _, isReporting := plain.(interface{ FlushError() error }); isReporting || !canFlush {
-			return reporting.FlushError()
-		}
-		plain.Flush() // it comes first in the chain, and may have a buffer of its own, as for compression
-		return nil
-	}
+	flush := http.NewResponseController(h.inner).Flush
 	h.start(http.StatusOK)
 	if h.isFlushed = true; h.isEvent && !h.isReleased {
 		h.output = append(h.output, func() { flush() })
@@ -140,8 +135,7 @@ func (h hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 		return nil, nil, err
 	}
 	h.isFlushed = true
-	inner, _ := find[http.Hijacker](h.inner)
-	return inner.Hijack()
+	return http.NewResponseController(h.inner).Hijack()
 }
 
 func (h *heldResponse) Push(target string, options *http.PushOptions) error {
@@ -210,10 +204,6 @@ func (h *heldResponse) fail(earlier http.Header) {
 }
 
 func replaceHeader(header, with http.Header) {
-	for name := range header {
-		delete(header, name)
-	}
-	for name, texts := range with {
-		header[name] = texts
-	}
+	clear(header)
+	maps.Copy(header, with)
 }

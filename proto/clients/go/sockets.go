@@ -2,6 +2,7 @@ package ringside
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"reflect"
 	"regexp"
@@ -91,9 +92,7 @@ func (e Effect) withClose(code int, reason string) Effect {
 // A socket is not listed in its own "open" and "close".
 func (t *Turn[V]) Sockets(into any) error {
 	found := map[string]any{}
-	for id, attachment := range t.Presence {
-		found[id] = attachment
-	}
+	maps.Copy(found, t.Presence)
 	// Without a key, the call would list the sockets of all keys.
 	for path := pathOf("sockets", t.Key, ""); t.isServed && t.Key != "" && path != ""; {
 		var page struct {

@@ -115,7 +115,6 @@ func TestAnInterfaceGetsAFloatUnlessThatWouldRound(t *testing.T) {
 
 func TestDataThatJSONWouldAlterIsRefusedWhereverItIsPut(t *testing.T) {
 	for _, data := range []any{struct{ count int }{1}, errors.New("a"), *big.NewInt(1), "\xff", map[string]int{"\xff": 1}, math.NaN()} {
-		data := data
 		for index, use := range []func(*ringside.Turn[any]){
 			func(turn *ringside.Turn[any]) { turn.Value = &data },
 			func(turn *ringside.Turn[any]) { turn.Attach(data) },
@@ -193,7 +192,6 @@ func TestAChangeThatCannotBeStoredNeverLooksLikeASuccess(t *testing.T) {
 			panic("the handler fails")
 		},
 	} {
-		handler := handler
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			defer func() {
 				if cause := recover(); cause == http.ErrAbortHandler {

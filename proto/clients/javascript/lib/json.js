@@ -1,6 +1,5 @@
 // JSON that never alters data silently.
 "use strict";
-const {randomUUID} = require("node:crypto");
 
 // A stored number with more digits than a double has. It calculates like the nearest double, and is written back with all its digits.
 class LongNumber extends Number {
@@ -12,15 +11,10 @@ class LongNumber extends Number {
 
 // Like JSON.parse, but never rounds. An integer beyond 2^53 becomes a BigInt, and any other long number a LongNumber.
 function parse(text) {
-  const value = JSON.parse(text);
-  if (!/[\d.]{16}|\de[+-]?\d{3}/i.test(text)) return value;
-  // Before Node.js 21 a reviver can't see a number's digits, so they get to it in a marked string.
-  const mark = randomUUID();
-  const marked = text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.e+-]*/gi, (token) => token[0] === '"' || isDouble(token) ? token : `"${mark}${token}"`);
-  return JSON.parse(marked, (_, each) => {
-    if (typeof each !== "string" || !each.startsWith(mark)) return each;
-    const digits = each.slice(mark.length);
-    return /^-?\d+$/.test(digits) ? BigInt(digits) : new LongNumber(digits);
+  if (!/[\d.]{16}|\de[+-]?\d{3}/i.test(text)) return JSON.parse(text); // much faster without a reviver
+  return JSON.parse(text, (_, value, {source}) => {
+    if (typeof value !== "number" || isDouble(source)) return value;
+    return /^-?\d+$/.test(source) ? BigInt(source) : new LongNumber(source);
   });
 }
 

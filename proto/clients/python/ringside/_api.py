@@ -15,7 +15,7 @@ import socket
 import time
 from collections.abc import Callable, Coroutine, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, NamedTuple, ParamSpec, TypeVar
+from typing import Any, NamedTuple
 from urllib.parse import quote, urlsplit
 
 from ._json import loads
@@ -30,9 +30,6 @@ _TRANSIENT = {"app_down", "app_error", "circuit_open", "draining", "key_moved", 
 _OWN_HEADERS = {"connection", "content-length", "host", "ringside-call-chain", "ringside-token", "transfer-encoding"}
 _STATUS_LINE = re.compile(r"HTTP/1\.[01] (?!101)([0-9]{3})")  # after a 101, the connection no longer speaks HTTP
 _CONTROL_CHARACTER = re.compile(r"[\0-\x08\n-\x1f\x7f]")
-
-_P = ParamSpec("_P")
-_T = TypeVar("_T")
 
 
 class Error(Exception):
@@ -94,10 +91,10 @@ def _threads() -> ThreadPoolExecutor:
     return ThreadPoolExecutor(256, "ringside")  # calls wait while a key moves, and would fill asyncio's small pool
 
 
-def in_thread(function: Callable[_P, _T]) -> Callable[_P, Coroutine[Any, Any, _T]]:
+def in_thread[**P, T](function: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:
     """Returns an async version of a function that blocks."""
     @functools.wraps(function)
-    async def run(*arguments: _P.args, **options: _P.kwargs) -> _T:
+    async def run(*arguments: P.args, **options: P.kwargs) -> T:
         return await asyncio.wrap_future(_threads().submit(function, *arguments, **options))
 
     return run

@@ -38,7 +38,7 @@ class _Range(NamedTuple):
     start: str | None
     end: str | None
 
-    def check(self) -> "_Range":
+    def check(self) -> _Range:
         for field, bound in zip(self._fields, self):
             if bound is not None and _size_of(bound, f"`{field}`") > _BOUND_BYTES:
                 raise ValueError(f"`{field}` can have at most {_BOUND_BYTES} bytes")
