@@ -54,12 +54,6 @@ function onRingside(apiPort, _name, port) {
 }
 
 function onRestate(port, countPort) {
-  // The SDK needs this function of Node.js 22, and Debian has an earlier version.
-  Promise.withResolvers ??= () => {
-    const parts = {};
-    parts.promise = new Promise((resolve, reject) => Object.assign(parts, { resolve, reject }));
-    return parts;
-  };
   const restate = require("@restatedev/restate-sdk");
   const read = async (context) => (await context.get("account")) ?? opened();
   let credits = 0;

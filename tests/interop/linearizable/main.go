@@ -29,7 +29,7 @@ type operation struct {
 }
 
 // The state is the register's value. An operation that never returned may have had any result.
-func step(state, input, _ interface{}) (bool, interface{}) {
+func step(state, input, _ any) (bool, any) {
 	value, op := state.(string), input.(operation)
 	returned := op.Return != 0
 	switch op.Do {
@@ -71,7 +71,7 @@ func main() {
 		}
 		histories[op.Key] = append(histories[op.Key], porcupine.Operation{Input: op, Call: op.Call, Return: end})
 	}
-	model := porcupine.Model{Init: func() interface{} { return "" }, Step: step}
+	model := porcupine.Model{Init: func() any { return "" }, Step: step}
 	code := 0
 	for key, history := range histories {
 		switch porcupine.CheckOperationsTimeout(model, history, time.Minute) {

@@ -32,7 +32,6 @@ func main() {
 	}
 	pod, _ := os.Hostname()
 	for path, handler := range map[string]http.HandlerFunc{"/count/": count, "/answer/": answer, "/ws/": webSocket, "/rooms/": room} {
-		handler := handler
 		http.HandleFunc(path, func(response http.ResponseWriter, request *http.Request) {
 			response.Header().Set("Pod", pod)
 			response.Header().Set("Entry", request.Header.Get("Ringside-From"))

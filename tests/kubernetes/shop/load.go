@@ -182,10 +182,10 @@ func load(address string) {
 	stop, running := make(chan struct{}), &sync.WaitGroup{}
 	running.Add(1)
 	go c.count(stop, running)
-	for key := 0; key < webSockets; key++ {
+	for key := range webSockets {
 		go c.keepOpen(newSocketClient(), http.MethodGet, "ws", key, closeCode)
 	}
-	for key := 0; key < answers; key++ {
+	for key := range answers {
 		go c.keepOpen(newClient(false), http.MethodPost, "answer", key, lastEvent)
 	}
 	http.HandleFunc("/more", func(_ http.ResponseWriter, request *http.Request) {
@@ -208,7 +208,7 @@ func load(address string) {
 		close(stop)
 		running.Wait()
 		var stored []record
-		for key := 0; key < keys; key++ {
+		for key := range keys {
 			stored = append(stored, c.send(newClient(false), http.MethodGet, "count", key, "", whole))
 		}
 		c.changed.L.Lock()

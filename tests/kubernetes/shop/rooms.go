@@ -69,7 +69,7 @@ func play(socket io.ReadWriteCloser, stop <-chan struct{}) (string, error) {
 // addPlayers lets the players enter at this address.
 func (c *clients) addPlayers(address string, stop <-chan struct{}, running *sync.WaitGroup) {
 	entry := &clients{address: address}
-	for player := 0; player < players; player++ {
+	for player := range players {
 		running.Add(1)
 		go func(key int) {
 			defer running.Done()

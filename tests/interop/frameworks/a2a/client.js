@@ -1,8 +1,7 @@
 // `node client.js URL GROUP`: six users of the agent. Each way to talk to it is used with plain answers and with streams.
+const { ClientFactory } = require("@a2a-js/sdk/client");
 const { User, closeConnections, live, report } = require("../users");
 
-// Node.js 18 can load only the SDK's ES module, and `import` does not search NODE_PATH.
-const sdk = import(require.resolve("@a2a-js/sdk/client").replace(/cjs$/, "js"));
 const [url, group] = process.argv.slice(2);
 const card = { name: "counter", capabilities: { streaming: true }, supportedInterfaces: [{ url, protocolBinding: "JSONRPC", protocolVersion: "1.0" }] };
 
@@ -16,7 +15,6 @@ async function send(client, streams, text, ids) {
 }
 
 async function* day(way, streams) {
-  const { ClientFactory } = await sdk;
   const client = await new ClientFactory().createFromAgentCard(card);
   let ids = {};
   for (let number = 1; ; number++) {

@@ -1,11 +1,10 @@
 // `node server.js HOST PORT`: the same as fastmcp/server.py, with the JavaScript SDK.
-const { randomUUID, webcrypto } = require("crypto");
+const { randomUUID } = require("crypto");
 const { McpServer } = require("@modelcontextprotocol/sdk/server/mcp.js");
 const { StreamableHTTPServerTransport } = require("@modelcontextprotocol/sdk/server/streamableHttp.js");
 const express = require("express");
 const { z } = require("zod");
 
-globalThis.crypto ??= webcrypto; // the SDK uses it, and Node.js 18 does not define it
 const [host, port] = process.argv.slice(2);
 const sessions = new Map();
 
