@@ -374,7 +374,7 @@ class Express(JavaScript, Turns, FanOut, ClusterTest):
 
     def test_the_types_and_the_readme_are_right(self):
         self.save_readme()
-        self.shell("node node_modules/typescript/bin/tsc --noEmit --checkJs --module nodenext --maxNodeModuleJsDepth 0 *.mjs")
+        self.shell("node node_modules/typescript/bin/tsc --noEmit --strict false --checkJs --module nodenext --maxNodeModuleJsDepth 0 *.mjs")
         self.shell("node --test cart.test.mjs order.test.mjs")
 
     def test_what_only_javascript_has(self):

@@ -4,9 +4,7 @@ The apps in production/ know nothing about that set-up: the test adds the guide'
 "WHAT:BODY;" to the key's state, where WHAT is the socket event or else the path, and BODY is in hexadecimal. It echoes socket
 messages, and answers a plain GET with a CSRF token if it uses any.
 """
-import contextlib
 import fcntl
-import functools
 import hashlib
 import os
 import pathlib
@@ -22,7 +20,6 @@ import pytest
 import peers
 
 sys.path += [str(peers.ROOT / "tests" / folder) for folder in ("cluster", "docs")]
-import conda  # noqa: E402
 from documents import blocks  # noqa: E402
 from keyed import WAIT_SECONDS, state  # noqa: E402
 from processes import Process, accepts  # noqa: E402
@@ -34,7 +31,6 @@ pytestmark = pytest.mark.release_only
 
 APPS = peers.HERE / "production"
 GUIDE = {block.name: block.text for block in blocks("config/guide/how-to/host-and-csrf.md") if block.name}
-NODE = "nodejs=22.22.3"  # SvelteKit and Hono need a newer one than Debian's
 START_SECONDS = 180  # a bound, not an expectation
 # What the proxy that terminates TLS passes on.
 SITE = {"Host": "shop.example", "X-Forwarded-Proto": "https"}
@@ -52,14 +48,8 @@ def installed(program):
     return found[-1]
 
 
-@functools.cache
-def node():
-    return conda.programs("Node.js", [NODE]) / "node"
-
-
 def node_environment():
-    return {**clean_environment(), "PATH": f"{node().parent}:{os.environ['PATH']}", "NODE_ENV": "production",
-            "NEXT_TELEMETRY_DISABLED": "1", "ASTRO_TELEMETRY_DISABLED": "1"}
+    return {**clean_environment(), "NODE_ENV": "production", "NEXT_TELEMETRY_DISABLED": "1", "ASTRO_TELEMETRY_DISABLED": "1"}
 
 
 def built(name, *command, snippets=()):
@@ -69,7 +59,7 @@ def built(name, *command, snippets=()):
     """
     packages = peers.need("production/js")
     sources = sorted(file for file in [APPS / "handle.js", *(APPS / name).rglob("*")] if file.is_file())
-    recipe = repr([NODE, command, [(str(file.relative_to(APPS)), file.read_bytes()) for file in sources],
+    recipe = repr([command, [(str(file.relative_to(APPS)), file.read_bytes()) for file in sources],
                    [(snippet, GUIDE[snippet]) for snippet in snippets]])
     folder = packages / f"{name}-{hashlib.sha256(recipe.encode()).hexdigest()[:12]}"
     with open(packages / f"{name}.lock", "w", encoding="ascii") as lock:
@@ -81,7 +71,7 @@ def built(name, *command, snippets=()):
             for snippet in snippets:
                 (folder / snippet).write_text(GUIDE[snippet], encoding="utf-8")
             if command:
-                subprocess.run([node(), packages / "node_modules" / command[0], *command[1:]], cwd=folder, env=node_environment(), check=True)
+                subprocess.run(["node", packages / "node_modules" / command[0], *command[1:]], cwd=folder, env=node_environment(), check=True)
             (folder / "complete").touch()
     return folder
 
@@ -201,7 +191,7 @@ class Rails(Framework, ClusterTest):
 
 class SvelteKit(Framework, ClusterTest):
     def start_app(self):
-        self.serve(node(), "build", cwd=built("sveltekit", "vite/bin/vite.js", "build"),
+        self.serve("node", "build", cwd=built("sveltekit", "vite/bin/vite.js", "build"),
                    env={**node_environment(), "HOST": "127.0.0.1", "PORT": str(self.port)})
 
 
@@ -211,7 +201,7 @@ class Next(Framework, ClusterTest):
     def start_app(self):
         program = "next/dist/bin/next"
         folder = built("next", program, "build")
-        self.serve(node(), folder.parent / "node_modules" / program, "start", "--hostname", "127.0.0.1", "--port", self.port,
+        self.serve("node", folder.parent / "node_modules" / program, "start", "--hostname", "127.0.0.1", "--port", self.port,
                    cwd=folder, env=node_environment())
 
     def post_form(self, port, page, **extra):
@@ -222,16 +212,13 @@ class Next(Framework, ClusterTest):
 
 class Hono(Framework, ClusterTest):
     def start_app(self):
-        self.serve(node(), "server.js", cwd=built("hono"), env={**node_environment(), "PORT": str(self.port)})
+        self.serve("node", "server.js", cwd=built("hono"), env={**node_environment(), "PORT": str(self.port)})
 
 
 class Astro(Framework, ClusterTest):
     def start_app(self):
-        folder = built("astro", "astro/astro.js", "build", snippets=["astro.config.mjs"])
-        # The built server imports Astro's dependencies by name. Give it Astro's versions of those that SvelteKit also uses, such as cookie.
-        with contextlib.suppress(FileExistsError):
-            (folder / "dist" / "node_modules").symlink_to(folder.parent / "node_modules" / "astro" / "node_modules")
-        self.serve(node(), "dist/server/entry.mjs", cwd=folder, env={**node_environment(), "HOST": "127.0.0.1", "PORT": str(self.port)})
+        folder = built("astro", "astro/bin/astro.mjs", "build", snippets=["astro.config.mjs"])
+        self.serve("node", "dist/server/entry.mjs", cwd=folder, env={**node_environment(), "HOST": "127.0.0.1", "PORT": str(self.port)})
 
 
 class PhpBehindNginx(Framework, ClusterTest):

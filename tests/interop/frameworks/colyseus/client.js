@@ -1,5 +1,5 @@
 // `node client.js URL GROUP LOBBY...`: a player in each lobby, who moves all the time.
-const { Client } = require("colyseus.js");
+const { Client } = require("@colyseus/sdk");
 const { User, report } = require("../users");
 
 const [url, group, ...lobbies] = process.argv.slice(2);
@@ -8,6 +8,7 @@ async function play(user) {
   try {
     const lobby = user.thing, client = new Client(`${url}/?lobby=${lobby}`);
     const room = await client.joinOrCreate("game", { lobby, name: user.name });
+    room.reconnection.enabled = false; // a game dies with its host, so the player joins a new one
     let moves = 0, mapped = false;
     room.onMessage("map", (size) => (mapped = size === 1.5e6));
     room.send("map", "x".repeat(1.5e6));

@@ -1,10 +1,10 @@
 // `node server.js HOST PORT`: games that are found by their lobby's name. Each lives in this process's memory.
 const { Room, Server } = require("@colyseus/core");
-const { schema } = require("@colyseus/schema");
+const { schema, t } = require("@colyseus/schema");
 const { WebSocketTransport } = require("@colyseus/ws-transport");
 
 const [host, port] = process.argv.slice(2);
-const State = schema({ players: { map: "string" }, moves: "number", host: "string" });
+const State = schema({ players: t.map("string"), moves: t.number(), host: t.string() });
 
 class Game extends Room {
   onCreate() {
