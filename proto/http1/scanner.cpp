@@ -228,6 +228,9 @@ std::optional<Refusal> HeadScanner::status_code(char c) {
 
 std::optional<Refusal> HeadScanner::field_start(char c) {
   if (c == '\r') return advance(State::last_lf);
+  // RFC 9112 2.2 lets us accept a bare LF. Gunicorn's error pages end their headers with one on Python 3.15.
+  // No client can see it, because every head is written anew.
+  if (c == '\n' && kind_ == Kind::response) return advance(State::complete);
   if (c == ' ' || c == '\t') return bad("a field line begins with white space");
   if (c == ':') return bad("a field name is empty");
   if (lines_.size() == limits_.fields) return Refusal{431, "too many fields"};

@@ -99,8 +99,11 @@ SecondReading read_by_second(std::string_view bytes, Kind kind, bool eof) {
   for (; code == HPE_OK && reader.at < bytes.size();) {
     const bool in_head = reader.inside && !reader.behind_head;
     const char byte = in_head && is_trailing_whitespace(bytes, reader.at) ? ' ' : bytes[reader.at];
+    // We allow a bare LF as the empty line after a reply's fields, which llhttp may not.
+    if (kind != Kind::request && in_head && byte == '\n' && bytes[reader.at - 1] == '\n')
+      code = llhttp_execute(&parser, "\r", 1);
     ++reader.at;
-    code = llhttp_execute(&parser, &byte, 1);
+    if (code == HPE_OK) code = llhttp_execute(&parser, &byte, 1);
   }
   if (code == HPE_OK && eof) code = llhttp_finish(&parser);
   if (code != HPE_OK)

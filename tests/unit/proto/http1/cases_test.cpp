@@ -125,7 +125,7 @@ TEST_CASE("a listed request gives the same result behind a valid one on the same
 
 TEST_CASE("every listed reply gives the expected result, however it is cut", "[http1]") {
   const json cases = load("responses.json");
-  CHECK(cases.size() == 17);
+  CHECK(cases.size() == 18);
   for (const json& wanted : cases) {
     check_case(wanted, [&] { return response_reader(wanted.value("to_head", false)); });
   }

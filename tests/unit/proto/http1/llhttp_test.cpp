@@ -72,6 +72,7 @@ bool compare(std::string_view bytes, HeadScanner::Kind kind) {
   scanner.fields(bytes, fields);
   std::string shown(bytes.substr(scanner.begin(), scanner.length() - scanner.begin()));
   if (request) shown.replace(0, scanner.method(bytes).size(), "POST");
+  if (!request && shown.ends_with("\n\n")) shown.insert(shown.size() - 1, "\r");  // we allow a bare LF here
   for (const auto& field : fields) {  // errors in these would hide how it reads the rest
     if (http::equals_ignore_case(field.name, "content-length") ||
         http::equals_ignore_case(field.name, "transfer-encoding"))
