@@ -1,4 +1,7 @@
 # ringside: one binary, built from one static library per folder (see daemon/README.md for the folders).
+if(CMAKE_VERSION VERSION_LESS 4.4) # a build folder keeps using the CMake that made it
+  message(FATAL_ERROR "ringside needs CMake 4.4. Delete ${CMAKE_BINARY_DIR} and build with scripts/dev or scripts/install, which fetch it.")
+endif()
 cmake_minimum_required(VERSION 4.4)
 project(ringside VERSION 1.0.0 LANGUAGES C CXX)
 

@@ -12,7 +12,7 @@ jobs:
       matrix:
         include:
           - {debian: 12, command: '.ci/run --base "$(git merge-base "$BASE" HEAD || echo HEAD)"'}  # a first or forced push has no base
-          - {debian: 13, command: scripts/bootstrap all && scripts/test --slow}  # with all packages, since CI refuses skips
+          - {debian: 13, command: scripts/bootstrap all && PATH=$(scripts/lib/toolchain.py all) scripts/test --slow}  # with all packages, since CI refuses skips
     container:
       image: debian:${{ matrix.debian }}
       options: --privileged  # the scenarios make network namespaces; without it they are skipped
@@ -30,4 +30,5 @@ jobs:
           restore-keys: ccache-${{ matrix.debian }}-
       - run: ${{ matrix.command }}
         env:
+          CCACHE_COMPILERCHECK: '%compiler% -v'  # every job installs the compiler again, which changes its modification time
           BASE: ${{ github.event.pull_request.base.sha || github.event.before }}

@@ -53,8 +53,8 @@ TOOLS = [
     Tool("CMake", "build", "4.4", "cmake --version", "cmake=4.4", plain("cmake", "cpack", "ctest")),
     Tool("Python", "build", "3.15", "python3 --version", "python=3.15", plain("python3")),
     Tool("Node.js", "demo", "26", "node --version", "nodejs=26", {"node": "env NODE_USE_SYSTEM_CA=1 {bin}/node", **plain("npm", "npx")}),
-    # If the package is older than a go.mod asks for, Go fetches the right release itself.
-    Tool("Go", "all", "1.27", "go version", "go-nocgo>=1.26", {"go": "env GOTOOLCHAIN=auto {bin}/go", **plain("gofmt")}),
+    # The package may lag behind, so we let Go fetch the right release itself.
+    Tool("Go", "all", "1.27", "go version", "go-nocgo>=1.26", {"go": "env GOTOOLCHAIN=go1.27.0+auto {bin}/go", **plain("gofmt")}),
     Tool("Java", "all", "25", "javac -version", "openjdk=25", plain("java", "javac")),
 ]
 

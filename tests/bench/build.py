@@ -15,7 +15,9 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 
 def start(source, folder):
     script = 'cmake --preset release -B "$0" >/dev/null && cd "$0" && ninja -j1 --quiet ringside'
-    return subprocess.Popen(["sh", "-c", script, folder], cwd=source, env={**os.environ, "CCACHE_DIR": f"{folder}.ccache"})
+    # Commits from before decision 0141 don't link libstdc++ statically, and the system's is too old for this compiler.
+    environment = {**os.environ, "CCACHE_DIR": f"{folder}.ccache", "LDFLAGS": "-static-libstdc++"}
+    return subprocess.Popen(["sh", "-c", script, folder], cwd=source, env=environment)
 
 
 def main():

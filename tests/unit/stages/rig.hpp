@@ -57,7 +57,6 @@ struct Received {
 
 struct Caller final : Received, worker::Downstream {
   explicit Caller(worker::Context& context) : exchange(context, *this) {}
-  virtual ~Caller() = default;
 
   void send_interim(const http::ResponseHead& head) override {
     interims.emplace_back(Received{head.status}).add(head.fields);
