@@ -1,5 +1,6 @@
 # A real ringpop-node with an HTTP app in it, as the interop tests run it.
-FROM node:26-slim
+# ringpop-node is unmaintained, and doesn't work on recent versions of Node.js.
+FROM node:20-slim
 WORKDIR /ringpop
 COPY tests/interop/npm ./
 RUN npm ci --ignore-scripts --omit=optional --no-audit --no-fund

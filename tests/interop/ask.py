@@ -11,7 +11,7 @@ class Client:
     """One process of npm/ask.js. It ends with its standard input, so at the latest with us."""
 
     def __init__(self):
-        self.child = subprocess.Popen(["node", "--no-warnings", peers.need("npm") / "ask.js"], stdin=subprocess.PIPE,
+        self.child = subprocess.Popen([*peers.old_node(), peers.need("npm") / "ask.js"], stdin=subprocess.PIPE,
                                       stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
         self.answers = queue.Queue()
         self.asked = 0

@@ -28,6 +28,9 @@ import unittest
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
+sys.path.insert(0, str(ROOT / "scripts" / "lib"))
+import conda  # noqa: E402
+
 FRAMEWORKS = HERE / "frameworks" / "packages"
 BUILD = pathlib.Path(os.environ.get("RINGSIDE_BUILD") or ROOT / "build").resolve() / "interop"
 GO_PACKAGE = "github.com/uber/ringpop-go/scripts/testpop"
@@ -198,17 +201,23 @@ def need(what):
     return made
 
 
+def old_node():
+    """The command for programs that use ringpop-node or npm's tchannel. Both are unmaintained, and rely on parts of Node.js that have
+    since been removed, such as util.isError()."""
+    return [conda.programs("node-20", ["nodejs=20"]) / "node", "--no-warnings"]
+
+
 def command(kind, address, hosts_file, identity=None, http_port=None):
     """The command line of one real node. There are two ringpop-nodes with an app in them: with an `http_port` it is
     npm/app.js, and the kind "ringpop-node tchannel" is npm/tchannel_app.js."""
     if kind == "ringpop-go":
         program = [need(kind), *([f"--identity={identity}"] if identity else [])]
     elif http_port:
-        program = ["node", "--no-warnings", need("npm") / "app.js", f"--http={http_port}"]
+        program = [*old_node(), need("npm") / "app.js", f"--http={http_port}"]
     elif kind == "ringpop-node tchannel":
-        program = ["node", "--no-warnings", need("npm") / "tchannel_app.js"]
+        program = [*old_node(), need("npm") / "tchannel_app.js"]
     else:
-        program = ["node", "--no-warnings", need("npm") / "node_modules" / "ringpop" / "main.js"]
+        program = [*old_node(), need("npm") / "node_modules" / "ringpop" / "main.js"]
     return [*program, f"--listen={address}", f"--hosts={hosts_file}"]
 
 

@@ -22,7 +22,7 @@ class RingpopAdmin(MixedTest):
 
     def admin(self, command, *arguments):
         """The output of `ringpop-admin COMMAND`, which uses the modules of the peers."""
-        done = subprocess.run(["node", "--no-warnings", self.tool / f"{command}.js", *arguments], capture_output=True,
+        done = subprocess.run([*peers.old_node(), self.tool / f"{command}.js", *arguments], capture_output=True,
                               text=True, timeout=30, check=False, stdin=subprocess.DEVNULL,
                               env={**os.environ, "NODE_PATH": str(peers.need("npm") / "node_modules")})
         self.assertEqual((done.returncode, done.stderr), (0, ""), f"{command}: {done.stdout}")

@@ -14,7 +14,7 @@ BODIES = ["", "short", "text " * 60_000]  # the last one needs several frames
 class Relay(MixedTest):
     def setUp(self):
         super().setUp()
-        app = ["node", "--no-warnings", peers.need("npm") / "tchannel_app.js"]
+        app = [*peers.old_node(), peers.need("npm") / "tchannel_app.js"]
         self.doors = []
         for name in ["a", "b"]:
             self.doors.append(f"127.0.0.1:{free_port()}")

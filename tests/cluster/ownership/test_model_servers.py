@@ -1,6 +1,5 @@
 """The recipe for model servers, against an app that imitates their cache. interop/long_llama.py has the real one."""
 import json
-import os
 
 import conversations
 from keyed import WAIT_SECONDS, App
@@ -8,6 +7,11 @@ from support import fetch
 
 CHAT = "/v1/chat/completions"
 CONTEXT = 10_000  # tokens of a prompt that the cache can serve
+
+
+def common_length(one, other):
+    """The length of the prefix that two texts share."""
+    return next((index for index, (a, b) in enumerate(zip(one, other)) if a != b), min(len(one), len(other)))
 
 
 class Model:
@@ -20,7 +24,7 @@ class Model:
         if method == "GET":
             return {}, b'{"data": [{"id": "tiny"}]}'
         prompt = "".join(f"<{message['role']}>{message['content']}" for message in json.loads(body)["messages"]) + "<assistant>"
-        cached, text = max(len(os.path.commonprefix([prompt[:CONTEXT], known])) for known in self.cache), f"answer {len(prompt)}"
+        cached, text = max(common_length(prompt[:CONTEXT], known) for known in self.cache), f"answer {len(prompt)}"
         self.cache.append(prompt + text)
         return {}, json.dumps({"text": text, "prompt_tokens": len(prompt), "cached_tokens": cached}).encode()
 
