@@ -82,7 +82,7 @@ class Replies(HttpCaseTest):
             "R14": {"status": 502},
             "R18": {"status": 502},
             "R20": {"cut_off": True},
-            "R21": {"status": 400, "body": "no"},
+            "R21": {"status": 400, "body": "no", "kept": True},
         }
         table = {case["id"]: case for case in cases("responses.json")}
         self.assertEqual(set(table) - set(wanted), {"R15"})
