@@ -49,11 +49,15 @@ def postgres_files(root):
     (root / "data" / "pg_hba.conf").write_text("host all all all scram-sha-256\n", encoding="ascii")
     (root / "data" / "postgresql.conf").write_text("listen_addresses = '*'\nunix_socket_directories = ''\nfsync = off\n", encoding="ascii")
     program, version = server.programs / "postgres", server.programs.parent.name
+    loaded = output("ldd", program)
     for file in [program, server.programs.parent / "lib" / "plpgsql.so", f"/usr/share/postgresql/{version}/timezonesets/Default",
-                 *re.findall(r"(/\S+) \(0x", output("ldd", program))]:
+                 *re.findall(r"^\s*(/\S+) \(0x", loaded, re.MULTILINE)]:
         copy = root / pathlib.Path(file).relative_to("/")
         copy.parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(file, copy)
+    # The image has no ld.so.conf, so the libraries go where the loader always looks.
+    for library in re.findall(r"=> (/\S+)", loaded):
+        shutil.copy(library, root / "usr" / "lib")
     for folder in ("bin", "share/zoneinfo"):
         (root / "usr" / folder).mkdir()
     (root / "usr" / "bin" / "postgres").symlink_to(program)
