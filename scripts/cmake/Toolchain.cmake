@@ -50,7 +50,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND mebibytes_per_job GREATER 3000)
 endif()
 find_program(RINGSIDE_MOLD mold)
 if(RINGSIDE_MOLD AND NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND NOT CMAKE_CROSSCOMPILING)
-  add_link_options(-fuse-ld=mold)
+  # GCC 16 adds libatomic, which we don't need, through a linker script that mold 2.37 can't read.
+  add_link_options(-fuse-ld=mold -fno-link-libatomic)
 endif()
 
 add_link_options(LINKER:--as-needed) # the default of Debian's GCC, but not of others
