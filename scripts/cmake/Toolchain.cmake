@@ -55,6 +55,8 @@ if(RINGSIDE_MOLD AND NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND NOT CMAKE_CR
 endif()
 
 add_link_options(LINKER:--as-needed) # the default of Debian's GCC, but not of others
+# conda-forge's linker doesn't know where Debian keeps the libraries that our libraries need.
+add_link_options(LINKER:-rpath-link,${CMAKE_SYSROOT}/usr/lib/${CMAKE_LIBRARY_ARCHITECTURE})
 
 # Only for our code: third-party code (llhttp) is compiled without these warnings.
 add_library(ringside_warnings INTERFACE)
