@@ -99,6 +99,9 @@ elseif(RINGSIDE_PGO STREQUAL "use")
   # Threads count without locks, so counts need correction. Code that the training has not run is optimised as usual.
   set(RINGSIDE_FOR_SPEED -O3 -fprofile-use -fprofile-correction -fprofile-partial-training -Werror=missing-profile -flto)
   add_link_options(-flto=auto -Wno-stringop-overread -Wno-stringop-overflow) # false alarms on std::string
+  # The system's ar can only index such objects if it has this compiler's plugin.
+  set(CMAKE_AR ${CMAKE_CXX_COMPILER_AR})
+  set(CMAKE_RANLIB ${CMAKE_CXX_COMPILER_RANLIB})
 endif()
 if(RINGSIDE_PGO)
   set(RINGSIDE_FOR_CODECS ${RINGSIDE_FOR_SPEED})
