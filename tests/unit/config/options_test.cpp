@@ -115,6 +115,7 @@ const std::vector<Sample> samples = {
     {"state.idempotency_max_response", "0"},
     {"state.idempotency_max_per_key", "0"},
     {"state.stream_max", "16MiB"},
+    {"state.outbox_max", "64MiB"},
     {"queues", R"([{match: "export:*", concurrency: 5}, {match: openai, rate: 100/1m}])"},
     {"dapr.apps", "shop=10.0.0.5:3500,till=till:3500", "{shop: '10.0.0.5:3500', till: 'till:3500'}"},
     {"ringpop.enforce_checksum", "false"},
