@@ -531,7 +531,8 @@ paths:
         - {name: receiver_prefix, in: query, schema: {type: string}}
         - {name: path, in: query, schema: {type: string, example: "/reports/*"}, description: "the path without its query; a trailing * matches anything"}
         - {name: queue, in: query, schema: {type: string}, description: "the message's queue; a trailing * matches anything"}
-        - {name: cause, in: query, schema: {type: string}, description: a substring of the last failure's cause}
+        - {name: cause, in: query, schema: {type: string}, description: a substring of the last failure's `cause` or `response`}
+        - {name: repeating, in: query, schema: {type: boolean}, description: only schedules}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
         - {name: after, in: query, schema: {type: string}, description: the position from a page's `next` link}
       responses:
@@ -599,6 +600,20 @@ paths:
         "200":
           description: The queues, sorted by name. `next` links to the next page, if there may be one
           content: {application/json: {schema: {$ref: "#/components/schemas/Queues"}}}
+        "400": {$ref: "#/components/responses/problem"}
+        "404": {$ref: "#/components/responses/problem"}
+        "503": {$ref: "#/components/responses/problem_later"}
+  /v1/failures:
+    get:
+      tags: [messages]
+      summary: Count failing and dead-lettered messages by queue and cause
+      description: Alarms aren't included. Each call reads all failed messages, so don't poll it often while there are many.
+      parameters:
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
+      responses:
+        "200":
+          description: The groups, largest first
+          content: {application/json: {schema: {$ref: "#/components/schemas/Failures"}}}
         "400": {$ref: "#/components/responses/problem"}
         "404": {$ref: "#/components/responses/problem"}
         "503": {$ref: "#/components/responses/problem_later"}
@@ -1118,7 +1133,7 @@ paths:
   /v1/keys:
     get:
       tags: [operation]
-      summary: Ask every member who owns a key, with the key in the query
+      summary: Inspect a key, with the key in the query
       parameters:
         - {name: key, in: query, required: true, description: percent-encoded, schema: {type: string}}
       responses: *activity_responses
@@ -2171,10 +2186,34 @@ components:
             version is unknown or the key has no value.
         changed: {type: boolean, nullable: true, description: whether the turn changed the value; null if the request ended before the store responded}
         request_id: {type: string, description: the first 36 bytes}
+        failed: {type: boolean, enum: [true], description: "it was sent to the app and ended with an error. For a job, an alarm or a socket event, that is any status but a 2xx"}
+        trigger: {$ref: "#/components/schemas/TurnLink"}
+        effects: {type: array, items: {$ref: "#/components/schemas/TurnLink"}, description: the first effects that it committed}
+        effects_omitted: {type: integer, minimum: 1, description: how many more it committed}
+        response: {type: string, description: "if it failed: the first 512 bytes of the app's response, or the detail of ringside's error"}
+        count: {type: integer, minimum: 1, description: "only in `failed_turns`: how many turns failed in this way. The other fields describe the last one"}
+        first_at: {type: string, format: date-time, description: "only in `failed_turns`: when the first of them ended"}
+    TurnLink:
+      type: object
+      description: A turn's trigger, or one of its effects
+      additionalProperties: false
+      required: [kind]
+      properties:
+        kind:
+          type: string
+          description: >-
+            A trigger is client, handler, job, schedule, alarm or socket. An effect is send, cancel, retry, alarm,
+            cancel_alarm, put_item, delete_item, delete_items, create_stream, append, close_stream, delete_stream,
+            send_to_socket, broadcast or disconnect. More kinds may be added
+        key: {type: string, description: "the key that sent the message, or that it was sent to"}
+        key_encoding: {$ref: "#/components/schemas/KeyEncoding"}
+        key_truncated: {type: boolean, enum: [true], description: "the key has 200 bytes or more, and only those are shown"}
+        name: {type: string, description: "a client's address, a schedule's interval or cron expression, a message's path, an alarm's time, or the name of an item or stream"}
+        id: {type: string, description: "that of a message or a socket. All runs of a schedule share the last 16 digits"}
     KeyActivity:
       type: object
       additionalProperties: false
-      required: [key, hash, owner, pinned_to, alarm, waiting, running, recent, requests, turns, silent]
+      required: [key, hash, owner, pinned_to, alarm, waiting, running, recent, requests, turns, failed_turns, details, silent]
       properties:
         key: {type: string}
         key_encoding: {$ref: "#/components/schemas/KeyEncoding"}
@@ -2212,6 +2251,11 @@ components:
           type: array
           description: "the newest 32 reads (GET, HEAD) and the newest 32 others that members have in memory, the newest first"
           items: {$ref: "#/components/schemas/RecentTurn"}
+        failed_turns:
+          type: array
+          description: "the newest 16 failures, the newest first. Identical ones on the same member share an entry"
+          items: {$ref: "#/components/schemas/RecentTurn"}
+        details: {type: boolean, description: "whether turns include `trigger`, `effects` and `response`, which need the role app"}
         silent: {type: array, items: {type: string}, description: names of the members that did not respond}
     Owners:
       type: object
@@ -2571,17 +2615,36 @@ components:
         timeout: {type: string, example: 10m}
         max_attempts: {type: integer, minimum: 1}
         on_dead: {type: string, example: /refund}
-        queue: {type: string, example: "export:acme"}
         socket_event: {type: string, enum: [close, resume], description: The socket event that this message delivers.}
         attempts: {type: integer, minimum: 1, description: attempts that reached the app and have finished}
         crashes: {type: integer, minimum: 1, description: isolated retries during which the app crashed or exited}
         failures: {type: integer, minimum: 1}
         cause: {type: string, description: the cause of the last failure}
+        response: {type: string, description: "the first 512 bytes of the app's response to that attempt, or the detail of ringside's error"}
         failed: {type: string, format: date-time, description: "the time of the last failure, unless the message is dead-lettered"}
         died: {type: string, format: date-time}
         type: {type: string, description: the Content-Type; omitted in lists}
         body: {type: string, description: omitted in lists}
         body_encoding: {type: string, enum: [base64], description: the body is not UTF-8}
+    Failures:
+      type: object
+      additionalProperties: false
+      required: [failures, incomplete]
+      properties:
+        failures:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [queue, cause, failing, dead, messages]
+            properties:
+              queue: {type: string}
+              cause: {type: string, example: status 500}
+              failing: {type: integer, minimum: 0}
+              dead: {type: integer, minimum: 0}
+              example: {$ref: "#/components/schemas/Message"}
+              messages: {type: string, description: a link to the list of this queue's messages that match this cause}
+        incomplete: {type: boolean, description: there are more groups than `limit`}
     Pauses:
       type: object
       additionalProperties: false

@@ -92,9 +92,11 @@ class Admin {
   virtual void find_partitions(Reply) = 0;
   virtual void report_cluster(Reply) = 0;
   virtual void ask_owners(const std::string& key, Reply) = 0;
-  virtual void inspect_key(const std::string& key, Reply) = 0;
+  virtual void inspect_key(const std::string& key, bool with_details, Reply) = 0;
   virtual void find_past_owner(const std::string& key, WallTime at, Reply) = 0;
   virtual void change_keyring(const KeyringCommand&, Reply) = 0;
+  // Removes the details of a key's recent turns from all members that respond. Part of erasing the key.
+  virtual void erase_turn_details(const std::string& key, Reply) = 0;
 
   [[nodiscard]] virtual Response change_self(const SelfPatch&) = 0;
   [[nodiscard]] virtual Response register_app(const AppOverrides&) = 0;

@@ -42,6 +42,7 @@ struct Request {
   std::string_view query;               // raw, without '?'
   std::string_view body;                // the request's body; may be empty
   std::string_view last_event_id = {};  // the Last-Event-ID header; empty: none
+  Role role = Role::none;  // the caller's, for an endpoint that shows more to a higher role than it requires
 };
 
 // Work that handle() defers to its caller, which owns the clock and the connection.

@@ -57,16 +57,44 @@ double number_at(const Json& json, const char* name) {
   return field.is_number() ? field.get<double>() : 0;
 }
 
+std::uint64_t count_at(const Json& json, const char* name) {
+  const Json& field = field_of(json, name);
+  return field.is_number_unsigned() ? field.get<std::uint64_t>() : 0;
+}
+
 void append_objects(std::vector<Json>& all, const Json& list) {
   if (!list.is_array()) return;
   for (const Json& each : list)
     if (each.is_object()) all.push_back(each);
 }
 
-Json turn_json(const View& view, const KeyInquiry& inquiry, const obs::RecentTurn& turn) {
+std::string timestamp_of(const KeyInquiry& inquiry, Instant time) {
   const auto& [steady, wall] = inquiry.clocks;
+  return rfc3339(wall - std::chrono::floor<Millis>(steady - time));
+}
+
+Json link_json(const obs::TurnLink& link) {
+  const auto shown = [](std::string_view field) {
+    return obs::TurnLinks::may_be_truncated(field) ? without_split_character(field) : field;
+  };
+  Json json{{"kind", link.kind}};
+  if (!link.key.empty()) put_key(json, shown(link.key));
+  if (obs::TurnLinks::may_be_truncated(link.key)) json["key_truncated"] = true;
+  if (!link.name.empty()) json["name"] = shown(link.name);
+  if (!link.id.empty()) json["id"] = link.id;
+  return json;
+}
+
+void put_details(Json& json, const obs::TurnDetails& details) {
+  for (const obs::TurnLink& trigger : details.trigger.listed()) json["trigger"] = link_json(trigger);
+  for (const obs::TurnLink& effect : details.effects.listed()) json["effects"].push_back(link_json(effect));
+  if (details.effects.omitted() > 0) json["effects_omitted"] = details.effects.omitted();
+  if (!details.response.empty()) json["response"] = details.response;
+}
+
+Json turn_json(const View& view, const KeyInquiry& inquiry, const obs::RecentTurn& turn) {
   const obs::TurnResult& result = turn.result;
-  Json json{{"at", rfc3339(wall - std::chrono::floor<Millis>(steady - turn.ended))},
+  Json json{{"at", timestamp_of(inquiry, turn.ended)},
             {"kind", name_of(turn.kind)},
             {"method", turn.method.view()},
             {"path", turn.path.view()},
@@ -79,13 +107,19 @@ Json turn_json(const View& view, const KeyInquiry& inquiry, const obs::RecentTur
             {"request_id", turn.request_id.view()}};
   if (!result.error.empty()) json["error"] = result.error;
   if (result.is_replay) json["replayed"] = true;
+  if (result.has_failed) json["failed"] = true;
+  if (inquiry.has_details) put_details(json, turn.details);
   return json;
+}
+
+void sort_newest_first(std::vector<Json>& turns) {
+  stable_sort(turns, [](const Json& a, const Json& b) { return text_at(a, "at") > text_at(b, "at"); });
 }
 
 // Returns the most recent turns, newest first. Reads are limited separately from other turns, because
 // otherwise a polling client would push every state change out of the list.
 Json newest_turns(std::vector<Json> turns) {
-  stable_sort(turns, [](const Json& a, const Json& b) { return text_at(a, "at") > text_at(b, "at"); });
+  sort_newest_first(turns);
   Json newest = Json::array();
   std::size_t reads = 0, others = 0;
   for (Json& turn : turns) {
@@ -104,6 +138,37 @@ Json turns_json(const View& view, const KeyInquiry& inquiry) {
   std::vector<Json> turns;
   for (const obs::RecentTurn& turn : found) turns.push_back(turn_json(view, inquiry, turn));
   return newest_turns(std::move(turns));
+}
+
+// Returns the most recent failures, newest first. Each worker has counted its own, so one member may have several
+// entries for the same failure, which are merged here.
+Json newest_failures(std::vector<Json> failures) {
+  constexpr std::array signature{"node", "kind", "method", "path", "status", "error", "response"};
+  sort_newest_first(failures);
+  Json newest = Json::array();
+  for (Json& failure : failures) {
+    const auto same = std::ranges::find_if(newest, [&](const Json& each) {
+      return std::ranges::all_of(
+          signature, [&](const char* name) { return field_of(each, name) == field_of(failure, name); });
+    });
+    if (same != newest.end()) {
+      (*same)["count"] = count_at(*same, "count") + count_at(failure, "count");
+      (*same)["first_at"] = std::min(text_at(*same, "first_at"), text_at(failure, "first_at"));
+    } else if (newest.size() < limits::key_failures) {
+      newest.push_back(std::move(failure));
+    }
+  }
+  return newest;
+}
+
+Json failed_turns_json(const View& view, const KeyInquiry& inquiry) {
+  std::vector<Json> failures;
+  for (const obs::FailedTurns& each : inquiry.failed_turns) {
+    Json& json = failures.emplace_back(turn_json(view, inquiry, each.last));
+    json["count"] = each.count;
+    json["first_at"] = timestamp_of(inquiry, each.first_ended);
+  }
+  return newest_failures(std::move(failures));
 }
 
 }  // namespace
@@ -141,7 +206,9 @@ Json slowest_keys_of(const std::vector<Json>& reports) {
 }
 
 std::string to_json(const KeyReportRequest& question) {
-  return dump({{"key", http::percent_encode(question.key)}, {"at", rfc3339(question.at)}});
+  return dump({{"key", http::percent_encode(question.key)},
+               {"at", rfc3339(question.at)},
+               {"details", question.has_details}});
 }
 
 std::optional<KeyReportRequest> read_key_report_request(std::string_view text) {
@@ -149,7 +216,7 @@ std::optional<KeyReportRequest> read_key_report_request(std::string_view text) {
   auto key = http::percent_decode(text_at(json, "key"));
   const auto at = parse_rfc3339(text_at(json, "at"));
   if (!key || key->empty() || key->size() > limits::key_bytes || !at) return std::nullopt;
-  return KeyReportRequest{std::move(*key), *at};
+  return KeyReportRequest{std::move(*key), *at, field_of(json, "details") == true};
 }
 
 std::string key_report(const View& view, const Stats& stats) {
@@ -167,13 +234,15 @@ std::string key_report(const View& view, const Stats& stats) {
   return dump({{"holds", stats.inquiry->is_held},
                {"slow_keys", slow_keys_json(view, stats.key_loads)},
                {"requests", std::move(requests)},
-               {"turns", turns_json(view, *stats.inquiry)}});
+               {"turns", turns_json(view, *stats.inquiry)},
+               {"failed_turns", failed_turns_json(view, *stats.inquiry)}});
 }
 
-Response key_answer(const View& view, std::string_view key, const Result<WallTime, std::string>& alarm,
-                    std::span<const MemberReport> all) {
+Response key_answer(const View& view, const KeyReportRequest& question,
+                    const Result<WallTime, std::string>& alarm, std::span<const MemberReport> all) {
+  const std::string& key = question.key;
   Json holder, silent = Json::array();
-  std::vector<Json> reports, requests, turns;
+  std::vector<Json> reports, requests, turns, failures;
   for (const MemberReport& each : all) {
     const MemberView* const member = member_at(view, each.address);
     const std::string& name = member == nullptr ? each.address : member->name;
@@ -182,15 +251,14 @@ Response key_answer(const View& view, std::string_view key, const Result<WallTim
     if (field_of(report, "holds") == true) holder = name;
     append_objects(requests, field_of(report, "requests"));
     append_objects(turns, field_of(report, "turns"));
+    append_objects(failures, field_of(report, "failed_turns"));
   }
   stable_sort(requests,
               [](const Json& a, const Json& b) { return number_at(a, "age_ms") > number_at(b, "age_ms"); });
   const Json loads = slowest_keys_of(reports);
   const auto sum_of = [&](const char* name) {
     std::uint64_t sum = 0;
-    for (const Json& load : loads)
-      if (const Json& count = field_of(load, name); count.is_number_unsigned())
-        sum += count.get<std::uint64_t>();
+    for (const Json& load : loads) sum += count_at(load, name);
     return sum;
   };
   const auto owner = view.ring->owner(key);
@@ -205,6 +273,8 @@ Response key_answer(const View& view, std::string_view key, const Result<WallTim
                {"recent", loads.empty() ? Json() : loads.front()},
                {"requests", requests},
                {"turns", newest_turns(std::move(turns))},
+               {"failed_turns", newest_failures(std::move(failures))},
+               {"details", question.has_details},
                {"silent", std::move(silent)}});
   if (!alarm) body["alarm_error"] = alarm.error();
   return json_response(body);

@@ -40,8 +40,10 @@ struct KeyInquiry {
   bool is_held = false;
   std::vector<OpenRequest> requests{};  // up to limits::key_requests_shown oldest per worker
   std::vector<obs::RecentTurn> turns{};
+  std::vector<obs::FailedTurns> failed_turns{};
   // The same moment on the steady and the wall clock, used to convert the turns' times to timestamps.
   std::pair<Instant, WallTime> clocks{};
+  bool has_details = false;  // the caller may see the turns' obs::TurnDetails
 };
 
 }  // namespace ringside::api

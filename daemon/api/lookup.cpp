@@ -251,7 +251,7 @@ Response key_page(const Call& call) {
   const auto key = key_in_request(call);
   if (!key) return key.error();
   if (call.context.view.phase == Phase::joining) return *refusal_if_not_serving(call.context.view, *key);
-  return admin_command(&Admin::inspect_key, *key);
+  return admin_command(&Admin::inspect_key, *key, call.request.role >= Role::app);
 }
 
 Response lookup_many(const Call& call) {

@@ -268,6 +268,10 @@ std::string to_json(const Problem& problem) {
   return dump(body) + "\n";
 }
 
+std::string detail_of(std::string_view problem_json) {
+  return text_at(parse_json(problem_json), "detail");
+}
+
 Response render(const Problem& problem) {
   const CodeRow& code_row = row(problem.code);
   Response response{.status = problem.status.value_or(code_row.status),

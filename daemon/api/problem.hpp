@@ -105,5 +105,7 @@ struct Problem {
   [[nodiscard]] bool executed_maybe() const { return has_reached_app || row(code).executed_maybe; }
 };
 std::string to_json(const Problem&);
+// Returns the `detail` of a body that to_json() has made, or an empty string for any other text.
+[[nodiscard]] std::string detail_of(std::string_view problem_json);
 
 }  // namespace ringside::api

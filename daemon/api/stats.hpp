@@ -52,11 +52,14 @@ struct MemberReport {
 
 // For GET /v1/keys/{key}, a node asks the other members for their key_report() at this endpoint.
 inline constexpr std::string_view key_endpoint = "/key";
+// After erasing a key, its owner calls this endpoint of the other members, which then erase its obs::TurnDetails.
+inline constexpr std::string_view erased_key_endpoint = "/erased-key";
 
-// The body of a call to key_endpoint or past_owner_endpoint.
+// The body of a call to key_endpoint, erased_key_endpoint or past_owner_endpoint.
 struct KeyReportRequest {
   std::string key;
-  WallTime at{};  // only for past_owner_endpoint (ring_history.hpp)
+  WallTime at{};             // only for past_owner_endpoint (ring_history.hpp)
+  bool has_details = false;  // only for key_endpoint, as in KeyInquiry
 };
 [[nodiscard]] std::string to_json(const KeyReportRequest&);
 [[nodiscard]] std::optional<KeyReportRequest> read_key_report_request(std::string_view json);
@@ -65,7 +68,7 @@ struct KeyReportRequest {
 [[nodiscard]] std::string key_report(const View&, const Stats&);
 // The response to GET /v1/keys/{key}. `alarm` is the time of the key's alarm in the store (the epoch if there
 // is no alarm), or the reason why that time is unknown.
-[[nodiscard]] Response key_answer(const View&, std::string_view key,
+[[nodiscard]] Response key_answer(const View&, const KeyReportRequest&,
                                   const Result<WallTime, std::string>& alarm, std::span<const MemberReport>);
 
 }  // namespace ringside::api

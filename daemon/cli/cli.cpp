@@ -18,8 +18,8 @@
 namespace ringside::cli {
 
 Run run_with_app, members, lookup, inspect, ring, plan, partitions, call, send_message, ask_apps, route,
-    state, alarms, messages, queues, status, wait, drain, leave, events, logs, labels, weight, reload,
-    log_level, join, evict, keygen, keyring, token, cert, validate, config, version;
+    state, alarms, messages, queues, schedules, failures, status, wait, drain, leave, events, logs, labels,
+    weight, reload, log_level, join, evict, keygen, keyring, token, cert, validate, config, version;
 
 namespace {
 
@@ -82,8 +82,10 @@ show which member owns a key, now or in the past
     Command{.run = inspect, .text = R"(inspect KEY
 show a key's stored data, requests, recent turns, messages and sockets
 
-This doesn't wait for the key's turn, so you can use it on a key that is stuck. Recent turns are only kept in memory, on
-the members that served them.
+Each turn is shown with what triggered it and the effects that it committed. Failed turns are listed separately, with the
+start of your app's response. Turns are only kept in memory, on the members that served them.
+
+This doesn't wait for the key's turn, so you can use it on a key that is stuck.
 
   ringside inspect order:4711
 )"},
@@ -267,7 +269,7 @@ that receives it. A PATH or QUEUE can end in * to match a prefix.
       --receiver KEY          only messages addressed to this key
       --path PATH             only messages addressed to this path
       --queue QUEUE           only messages in this queue
-      --cause TEXT            only messages whose last error contains this text
+      --cause TEXT            only messages whose last error or error response contains this text
       --show ID               print the key's message with this ID or name, including its body
       --cancel ID             cancel a message, aborting any delivery in progress
       --retry ID              run a waiting, failing or dead-lettered message now; a schedule gets an extra run
@@ -290,6 +292,20 @@ the number of attempts in the last minute. A QUEUE can end in * to match a prefi
 
       --pause QUEUE           pause this queue across the whole cluster
       --resume QUEUE          resume a paused queue
+)"},
+    Command{.run = schedules, .text = R"(schedules [PREFIX]
+list the messages that repeat, with their next run
+
+Give a PREFIX to list only the schedules that are stored under keys with that prefix. To run one now, use
+`ringside messages KEY --retry ID`, and to stop it, use `ringside messages KEY --cancel ID`.
+
+  ringside schedules report:
+)"},
+    Command{.run = failures, .text = R"(failures
+count failing and dead-lettered messages by queue and cause
+
+Shows the largest groups first, each with its newest message and the start of your app's response to it. Once you've fixed
+a cause, retry its messages with `ringside messages --queue QUEUE --cause TEXT --retry-all`.
 )"},
 
     Command{.run = status,

@@ -1,5 +1,5 @@
 // `ringside messages` lists, shows, retries, cancels and pauses undelivered messages, and `ringside queues` lists
-// and pauses their queues.
+// and pauses their queues. `ringside schedules` lists those that repeat, and `ringside failures` sums up those that fail.
 //
 // Each key queues the messages that it sends in its outbox. A dead letter is a message whose delivery has
 // been abandoned; its sender can be notified of that at its `on_dead` path.
@@ -197,6 +197,17 @@ void queues(const Context& cli) {
   if (!cli.words.empty()) path += "&prefix=" + http::percent_encode(cli.words.front());
   const Json listed = fetch_all(cli, path, "queues");
   print(cli, Json{{"queues", listed}}.dump(), "queues", [&] { return render_queues(listed); });
+}
+
+void schedules(const Context& cli) {
+  std::string path = "/v1/messages?repeating=true";
+  if (!cli.words.empty()) path += "&prefix=" + http::percent_encode(cli.words.front());
+  const Json listed = fetch_all(cli, path, "messages");
+  print(cli, Json{{"messages", listed}}.dump(), "messages", [&] { return render_schedules(listed); });
+}
+
+void failures(const Context& cli) {
+  show(cli, {"/v1/failures"}, "failures", render_failures);
 }
 
 void messages(const Context& cli) {

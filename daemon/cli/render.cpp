@@ -7,6 +7,7 @@
 #include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/base/text.hpp"
+#include "daemon/base/utf8.hpp"
 
 namespace ringside::cli {
 namespace {
@@ -115,11 +116,61 @@ std::string render_requests(const Json& requests) {
                              {"REQUEST ID", "request_id"}});
 }
 
+std::string turn_status(const Json& turn) {
+  return text_or(turn, "status", "-") + (turn.contains("error") ? " " + text_at(turn, "error") : "") +
+         (turn.contains("replayed") ? " replayed" : "");
+}
+
+// Describes a trigger or an effect, such as "send account:7 /charge". Only the JSON output has the id.
+std::string link_text(const Json& link) {
+  std::string text = text_at(link, "kind");
+  if (link.contains("key"))
+    text += " " + text_at(link, "key") + (link.contains("key_truncated") ? "..." : "");
+  if (link.contains("name")) text += " " + text_at(link, "name");
+  return text;
+}
+
+std::string turn_trigger(const Json& turn) {
+  return turn.contains("trigger") ? link_text(turn.at("trigger")) : "-";
+}
+
+std::string turn_effects(const Json& turn) {
+  if (!turn.contains("effects")) return "-";
+  return joined(turn.at("effects"), ", ", link_text) +
+         (turn.contains("effects_omitted") ? " and " + text_at(turn, "effects_omitted") + " more" : "");
+}
+
+// Returns the start of an error response on one line, without the indentation of a stack trace or an HTML page.
+std::string response_line(const Json& failure, std::size_t most = std::string::npos) {
+  std::string line;
+  for (const char c : text_or(failure, "response", "")) {
+    const bool is_space = c == ' ' || c == '\t' || c == '\r' || c == '\n';
+    if (!is_space || !line.ends_with(' ')) line += is_space ? ' ' : c;
+  }
+  if (line.size() <= most) return line;
+  return std::string(without_split_character(std::string_view(line).substr(0, most))) + "...";
+}
+
+// `ringside messages --show` prints the whole response.
+std::string cause_with_response(const Json& message) {
+  constexpr std::size_t shown_bytes = 120;
+  return text_or(message, "cause", "-") +
+         (message.contains("response") ? ": " + response_line(message, shown_bytes) : "");
+}
+
+std::string render_failed_turns(const Json& turns) {
+  return table_of(turns, {{"LAST", "at"},
+                          {"COUNT", "count"},
+                          {"KIND", "kind"},
+                          {"PATH", "path"},
+                          {"STATUS", turn_status},
+                          {"NODE", "node"},
+                          {"REQUEST ID", "request_id"},
+                          {"TRIGGER", turn_trigger},
+                          {"RESPONSE", [](const Json& turn) { return response_line(turn); }}});
+}
+
 std::string render_turns(const Json& turns) {
-  const auto status = [](const Json& turn) {
-    return text_or(turn, "status", "-") + (turn.contains("error") ? " " + text_at(turn, "error") : "") +
-           (turn.contains("replayed") ? " replayed" : "");
-  };
   const auto version = [](const Json& turn) {
     if (turn.at("changed").is_null()) return std::string("maybe changed");
     return text_or(turn, "version", "-") + (turn.at("changed") == true ? " changed" : "");
@@ -128,12 +179,14 @@ std::string render_turns(const Json& turns) {
                           {"KIND", "kind"},
                           {"METHOD", "method"},
                           {"PATH", "path"},
-                          {"STATUS", status},
+                          {"STATUS", turn_status},
                           {"TOOK", duration_cell("took_ms")},
                           {"WAITED", duration_cell("waited_ms")},
                           {"NODE", "node"},
                           {"VERSION", version},
-                          {"REQUEST ID", "request_id"}});
+                          {"REQUEST ID", "request_id"},
+                          {"TRIGGER", turn_trigger},
+                          {"EFFECTS", turn_effects}});
 }
 
 std::string render_key_summary(const Json& json) {
@@ -246,7 +299,38 @@ std::string render_messages(const Json& messages) {
                              {"PATH", "path"},
                              {"STATE", "state"},
                              {"DUE", "due"},
-                             {"CAUSE", "cause"}});
+                             {"CAUSE", cause_with_response}});
+}
+
+std::string render_schedules(const Json& messages) {
+  const auto schedule = [](const Json& message) {
+    return message.contains("every") ? "every " + text_at(message, "every") : text_at(message, "cron");
+  };
+  return table_of(messages, {{"KEY", "key"},
+                             {"ID", "id"},
+                             {"NAME", "name"},
+                             {"RECEIVER", "receiver"},
+                             {"PATH", "path"},
+                             {"SCHEDULE", schedule},
+                             {"NEXT RUN", "due"},
+                             {"STATE", "state"},
+                             {"CAUSE", cause_with_response}});
+}
+
+std::string render_failures(const Json& json) {
+  const auto of_example = [](std::string (*cell)(const Json&)) {
+    return [cell](const Json& group) { return group.contains("example") ? cell(group.at("example")) : "-"; };
+  };
+  return table_of(json.at("failures"),
+                  {{"QUEUE", "queue"},
+                   {"CAUSE", "cause"},
+                   {"FAILING", "failing"},
+                   {"DEAD", "dead"},
+                   {"EXAMPLE", of_example([](const Json& each) {
+                      return text_at(each, "key") + " " + text_at(each, "id");
+                    })},
+                   {"RESPONSE", of_example([](const Json& each) { return response_line(each); })}}) +
+         (json.at("incomplete") == true ? "only the largest groups are shown\n" : "");
 }
 
 std::string render_inspection(const Json& json, std::span<const InspectedList> of_features) {
@@ -262,6 +346,7 @@ std::string render_inspection(const Json& json, std::span<const InspectedList> o
   };
   std::string text = render_key_summary(json) +
                      section("running and waiting requests", "requests", render_requests) +
+                     section("failed turns", "failed_turns", render_failed_turns) +
                      section("recent turns", "turns", render_turns) +
                      section("messages", "messages", render_messages, "messages");
   for (const InspectedList& list : of_features)

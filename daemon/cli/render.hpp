@@ -18,8 +18,10 @@ namespace ringside::cli {
     const Json&, std::span<const InspectedList> of_features);  // the JSON that `ringside inspect` collects
 // Renders the value of one item of GET /v1/state?values=true, truncated if it is long.
 [[nodiscard]] std::string render_value(const Json& item);
-// Renders a JSON array as a table.
+// These two render the array `messages` of GET /v1/messages as a table.
 [[nodiscard]] std::string render_messages(const Json&);
+[[nodiscard]] std::string render_schedules(const Json&);
+[[nodiscard]] std::string render_failures(const Json&);        // GET /v1/failures
 [[nodiscard]] std::string render_slow_keys(const Json& keys);  // `slow_keys` of GET /v1/cluster
 // Renders a warning for each member in GET /v1/cluster where a request has waited at least limits::long_wait.
 [[nodiscard]] std::string render_long_waits(const Json& cluster);

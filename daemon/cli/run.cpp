@@ -9,6 +9,7 @@
 #include <csignal>
 #include <filesystem>
 
+#include "daemon/base/joined.hpp"
 #include "daemon/base/limits.hpp"
 #include "daemon/cli/cli.hpp"
 #include "daemon/config/about.hpp"
@@ -192,6 +193,8 @@ void print_start_message(const Context& cli, const std::string& app_id, const ru
     cli.err << "ringside: other instances of " << app_id
             << " on this machine: " << (others.empty() ? "none yet" : others) << "\n";
   }
+  if (!plan.ui.empty()) cli.err << "ringside: web UI: " << plan.ui << "\n";
+  if (!plan.ingress.empty()) cli.err << "ringside: ingress: " << joined(plan.ingress, ", ") << "\n";
   cli.err << "ringside: to see who owns a key: ringside lookup KEY --addr " << plan.api << "\n" << std::flush;
 }
 

@@ -1,20 +1,22 @@
-// Queries about a single key that involve the other members: what the key is doing now, and who owned it in
-// the past.
+// Calls about a single key that involve the other members: what the key is doing now, who owned it in the past,
+// and erasing what they remember of its turns.
 #include <boost/asio/steady_timer.hpp>
 
 #include "daemon/api/ring_history.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/control/control_plane.hpp"
 #include "daemon/control/peer_calls.hpp"
+#include "daemon/obs/log.hpp"
 
 namespace ringside::control {
 
-void ControlPlane::inspect_key(const std::string& key, api::Reply reply) {
-  const auto ask_members = [this, key, reply = std::move(reply)](const Alarm& alarm) {
-    report_key(key, [=, this](std::string own_report) {
+void ControlPlane::inspect_key(const std::string& key, bool with_details, api::Reply reply) {
+  const api::KeyReportRequest question{.key = key, .has_details = with_details};
+  const auto ask_members = [this, question, reply = std::move(reply)](const Alarm& alarm) {
+    report_key(question, [=, this](std::string own_report) {
       query_ringside_members(
-          api::key_endpoint, api::to_json(api::KeyReportRequest{key}), std::move(own_report),
-          [=, shown = view](const auto& all) { reply(api::key_answer(*shown, key, alarm, all)); });
+          api::key_endpoint, api::to_json(question), std::move(own_report),
+          [=, shown = view](const auto& all) { reply(api::key_answer(*shown, question, alarm, all)); });
     });
   };
   // The user may be inspecting the key precisely because the store hangs, so reading the alarm has a timeout.
@@ -30,10 +32,30 @@ void ControlPlane::inspect_key(const std::string& key, api::Reply reply) {
   });
 }
 
-void ControlPlane::report_key(const std::string& key, std::function<void(std::string)> done) {
-  workers_.inquire({key}, [this, done = std::move(done)](const std::shared_ptr<const api::Stats>& stats) {
-    post([this, stats, done] { done(api::key_report(*view, *stats)); });
+// A silent member doesn't fail the erasure, because it has most likely died, and its memory with it.
+void ControlPlane::erase_turn_details(const std::string& key, api::Reply reply) {
+  const auto on_responses = [reply = std::move(reply)](const std::vector<api::MemberReport>& all) {
+    for (const api::MemberReport& each : all)
+      if (!each.report)
+        obs::log(obs::Level::warn, "erasure_unconfirmed",
+                 {{"member", each.address},
+                  {"cause", "it didn't confirm that it has erased the details of a key's recent turns"},
+                  {"remedy", "if that member is still running, erase the key again or restart the member"}});
+    reply(api::no_content());
+  };
+  workers_.erase_turn_details(key, [=, this] {
+    post([=, this] {
+      query_ringside_members(api::erased_key_endpoint, api::to_json(api::KeyReportRequest{key}), "",
+                             on_responses);
+    });
   });
+}
+
+void ControlPlane::report_key(const api::KeyReportRequest& question, std::function<void(std::string)> done) {
+  workers_.inquire({.key = question.key, .has_details = question.has_details},
+                   [this, done = std::move(done)](const std::shared_ptr<const api::Stats>& stats) {
+                     post([this, stats, done] { done(api::key_report(*view, *stats)); });
+                   });
 }
 
 void ControlPlane::find_past_owner(const std::string& key, WallTime at, api::Reply reply) {
@@ -49,7 +71,11 @@ void ControlPlane::receive_key_question(const net::IncomingCall& call) {
   if (!question) return reject(call.responder, "ringside.bad-request", "the body names no valid key");
   if (call.request.arg1 == api::past_owner_endpoint)
     return call.responder.answer(0, api::past_owner_report(*view, question->key, question->at));
-  report_key(question->key, [responder = call.responder](std::string own_report) {
+  if (call.request.arg1 == api::erased_key_endpoint)
+    return workers_.erase_turn_details(question->key, [this, responder = call.responder] {
+      post([responder] { responder.answer(0, "{}"); });
+    });
+  report_key(*question, [responder = call.responder](std::string own_report) {
     responder.answer(0, std::move(own_report));
   });
 }

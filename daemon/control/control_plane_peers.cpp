@@ -70,7 +70,8 @@ void ControlPlane::dispatch(net::IncomingCall call) {
     if (request.arg1 == ownership::lost_keys_endpoint) return handover_driver_.receive_unpin_request(call);
     if (request.arg1 == ownership::learned_keys_endpoint || request.arg1 == ownership::still_held_endpoint)
       return directory_.receive(call);
-    if (request.arg1 == api::key_endpoint || request.arg1 == api::past_owner_endpoint)
+    if (request.arg1 == api::key_endpoint || request.arg1 == api::erased_key_endpoint ||
+        request.arg1 == api::past_owner_endpoint)
       return receive_key_question(call);
     if (request.arg1 == api::report_endpoint)
       return report([responder = call.responder](std::string own_report) {

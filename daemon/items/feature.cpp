@@ -65,6 +65,15 @@ constexpr std::string_view usage =
 GET  /v1/items/{key}          list a key's items (?prefix=, ?start=, ?end=, ?reverse=true, ?count=true; POST and DELETE change many)
 )";
 
+void list_effects(const keys::Operations& operations, obs::TurnLinks& out) {
+  for (const ItemChange& each : operations.of<ItemChange>()) {
+    if (const Put* const put = std::get_if<Put>(&each))
+      out.add({.kind = put->content ? "put_item" : "delete_item", .name = put->name});
+    else
+      out.add({.kind = "delete_items", .name = std::get<Range>(each).start});
+  }
+}
+
 }  // namespace
 
 const worker::Feature& feature() {
@@ -73,6 +82,7 @@ const worker::Feature& feature() {
                                            .endpoints = endpoints,
                                            .usage = usage,
                                            .effects = effects,
+                                           .list_effects = list_effects,
                                            .command_line = &command_line()};
   return declaration;
 }

@@ -37,6 +37,8 @@ inline constexpr std::string_view attempt_field = "Ringside-Attempt", isolated_r
 inline constexpr std::string_view queue_field = "Ringside-Job-Queue";
 // The deadline of a message that has one, in milliseconds since 1970.
 inline constexpr std::string_view start_by_field = "Ringside-Start-By";
+// The interval or the cron expression of a message that repeats, which the receiver shows in the key's recent turns.
+inline constexpr std::string_view schedule_field = "Ringside-Job-Schedule";
 // How many milliseconds a delivery may wait for its key before it is refused with key_queue_full. Absent: no limit.
 // The suffix lets a delivery that has already waited its turn go to the front of the key's queue.
 inline constexpr std::string_view key_wait_field = "Ringside-Key-Wait", goes_first_suffix = " first";

@@ -28,6 +28,7 @@ struct OwnResult {
   Millis retry_after{};
   std::string field{};           // value of the response header named by Delivery::send()'s `field`
   bool is_rate_limited = false;  // the app responded with 429
+  std::string response{};        // the start of the error response. It may be personal data, so never log it
 
   // Whether the receiver had no capacity for the request, which therefore hasn't run.
   [[nodiscard]] bool is_busy() const { return end == End::failed && outcome == Outcome::busy; }

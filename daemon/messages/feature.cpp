@@ -46,6 +46,7 @@ constexpr Endpoint endpoints[] = {
      .is_in_history = true},
     {.path = pauses_path, .paths = Endpoint::Paths::subtree, .make_call = make_call<MessageList>},
     {.path = queues_path, .paths = Endpoint::Paths::exact, .make_call = make_call<MessageList>},
+    {.path = failures_path, .paths = Endpoint::Paths::exact, .make_call = make_call<MessageList>},
     {.path = permits_path,
      .paths = Endpoint::Paths::exact,
      .make_call = make_call<PermitCall>,
@@ -65,8 +66,19 @@ constexpr std::string_view usage =
     R"(POST /v1/send/{key}/{path}    store a message and deliver it to the key, with retries
 GET  /v1/messages             list undelivered messages (?key=, ?state=, ?path=; GET or DELETE .../{key}/{id}, POST .../retry)
 GET  /v1/queues               list the queues of messages, with their depth, age, rate and limits
+GET  /v1/failures             count failing and dead-lettered messages by queue and cause
 GET  /v1/pauses               list paused paths and queues (PUT and DELETE /v1/pauses/{path} or /v1/pauses?queue=)
 )";
+
+void list_effects(const keys::Operations& operations, obs::TurnLinks& out) {
+  for (const MessageChange& each : operations.of<MessageChange>()) {
+    const std::optional<Message>& message = each.message;
+    if (!message)
+      out.add({.kind = "cancel", .id = to_string(each.id)});
+    else
+      out.add({each.id ? "retry" : "send", message->receiver, message->path(), to_string(message->handle())});
+  }
+}
 
 std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup& setup) {
   return std::make_unique<Node>(setup.key_service, setup.metrics.state, setup.config);
@@ -75,8 +87,12 @@ std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup& setup) {
 }  // namespace
 
 const worker::Feature& feature() {
-  static const worker::Feature declaration{
-      .tables = tables(), .start = make_node, .endpoints = endpoints, .usage = usage, .effects = effects()};
+  static const worker::Feature declaration{.tables = tables(),
+                                           .start = make_node,
+                                           .endpoints = endpoints,
+                                           .usage = usage,
+                                           .effects = effects(),
+                                           .list_effects = list_effects};
   return declaration;
 }
 

@@ -93,6 +93,9 @@ void MessageCall::cancel_or_retry() {
 void MessageCall::on_edit_end(const MessageEdit::End& end) {
   if (!end) return refuse(end.error());
   if (!is_send()) return reply_text(scope_.transaction_id != 0 ? 202 : 204);
+  const std::string_view target = target_after_key(request().http().target),
+                         path = target.substr(0, target.find('?'));
+  scope_.effects->add({"send", request().key, path.empty() ? "/" : path, to_string(*end)});
   if (worker::is_grpc(request().http().fields) && request().http().takes_trailers) {
     http::ResponseHead head;
     head.status = 200;

@@ -63,6 +63,11 @@ void MessageList::start(const worker::IncomingRequest& call, bool) {
     const auto query = worker::query_of(target);
     return query ? reply_with_queues(*query) : refuse(query.error());
   }
+  if (target.starts_with(failures_path)) {
+    if (!call.is_read()) return refuse({api::Code::method_not_allowed, "send GET /v1/failures"});
+    const auto query = worker::query_of(target);
+    return query ? reply_with_failures(*query) : refuse(query.error());
+  }
   if (!call.is_read())
     return refuse({.code = api::Code::bad_request,
                    .detail = "the path does not specify a message; nothing was changed",
@@ -130,6 +135,16 @@ void MessageList::reply_with_queues(const api::Query& query) {
                                             context_.key_service->now().wall));
         });
       });
+}
+
+void MessageList::reply_with_failures(const api::Query& query) {
+  if (auto problem = api::refuse_other_parameters(query, {"limit"})) return refuse(std::move(*problem));
+  const auto most = worker::page_limit(query);
+  if (!most) return refuse(most.error());
+  reply_page([most = *most](store::Store& store) { return group_failures(store, most + 1); },
+             [most = *most, states = MessageStates{*node_of(context_).paused()}](const auto& groups) {
+               return render_failure_groups(groups, most, states);
+             });
 }
 
 void MessageList::serve_pauses(const std::string& pattern) {

@@ -3,6 +3,7 @@
 //   GET          /v1/messages              a page of the list
 //   GET          /v1/messages/{key}/{id}   one message, with its body
 //   GET          /v1/queues                a page of the queues, with their depths and rates
+//   GET          /v1/failures              the failing and dead-lettered messages, grouped by cause
 //   GET          /v1/pauses                the paused paths and queues
 //   PUT, DELETE  /v1/pauses?queue={name}   pauses or resumes a queue
 //   PUT, DELETE  /v1/pauses/{path}         pauses or resumes the deliveries to a path
@@ -27,6 +28,7 @@ class MessageList final : public worker::KeyCall {
   void reply_with_list(const api::Query&);
   void reply_with_message();
   void reply_with_queues(const api::Query&);
+  void reply_with_failures(const api::Query&);
   void serve_pauses(const std::string& pattern);
   void reply_with_states(std::span<const KeyedMessage>,
                          std::function<std::string(const MessageStates&)> render);

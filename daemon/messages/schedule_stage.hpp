@@ -37,6 +37,7 @@ class ScheduleStage final : public worker::Stage {
   void on_forward(worker::UpstreamHead& head) override {
     if (const std::string_view time = request_.feature_field(start_by_field); !time.empty())
       head.add(start_by_field, time);
+    if (!request_.schedule.empty()) head.add(schedule_field, request_.schedule);
   }
 
  private:

@@ -67,6 +67,14 @@ std::string isolated_retry_header(const Due& due) {
   return std::string(kind) + " " + http::percent_encode(due.key);
 }
 
+// Returns the value of schedule_field, which is empty unless the message repeats.
+std::string schedule_header(const Message& message) {
+  if (message.every != Millis::zero()) return "every " + print_duration(message.every);
+  std::string cron = message.options().cron;
+  std::ranges::replace_if(cron, [](char c) { return c < ' '; }, ' ');
+  return cron;
+}
+
 }  // namespace
 
 Message on_dead_message(const std::string& key, const Message& dead, Rng& rng) {
@@ -112,7 +120,8 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
   const std::string id = due.message ? to_string(due.message->id) : "";
   const std::int64_t runs = due.message ? due.message->attempts.runs : 0;
   const std::string attempt = runs > 0 ? std::to_string(runs + 1) : std::string(),
-                    isolated_retry = due.message ? isolated_retry_header(due) : std::string();
+                    isolated_retry = due.message ? isolated_retry_header(due) : std::string(),
+                    schedule = due.message ? schedule_header(*due.message) : std::string();
   // An expired message has no permit, so it must not run even if the receiver's clock is behind.
   const std::string start_by = due.is_expired ? "0"
                                : due.message && due.message->options().deadline
@@ -132,6 +141,7 @@ void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResu
          {isolated_retry_field, isolated_retry},
          {queue_field, due.queue},
          {start_by_field, start_by},
+         {schedule_field, schedule},
          {key_wait_field, key_wait},
          {after_field, after},
          {scheduler_.node_.outboxes.event_producer().field, due.message->options().event}}};
@@ -198,6 +208,7 @@ void Delivery::send_reply_end(const http::Trailers& trailers) {
 
 // Defers `on_result_`, which may send another request, because the exchange is still ending its response.
 void Delivery::post_result() {
+  if (result_.end == OwnResult::End::failed) result_.response = exchange_->error_response().text();
   boost::asio::post(scheduler_.context_.io,
                     [this] { std::exchange(on_result_, nullptr)(OwnResult(std::move(result_))); });
 }
@@ -742,7 +753,8 @@ void Scheduler::remove_succeeded_messages() {
 
 FailedAttempt Scheduler::failed_attempt(const Delivery& delivery, const OwnResult& result) const {
   return {result.outcome,      result.cause,       delivery.began_at_,
-          service_.now().wall, result.retry_after, delivery.due.message->attempts.poison_status};
+          service_.now().wall, result.retry_after, delivery.due.message->attempts.poison_status,
+          result.response};
 }
 
 Message Scheduler::after_attempt(const Delivery& delivery, Message message, const OwnResult& result) {

@@ -5,7 +5,7 @@
 // spaces, and percent-encoded like keys. Most messages have only the first field of each line.
 //
 //   1  the flags `s` (has_sender), `o` (keeps_order), `d` (is_detached), `e` (may_be_early), and `b` or `c` (queue_check);
-//      attempts; timeout; most_runs; cron; on_dead; deadline
+//      attempts; timeout; most_runs; cron; on_dead; deadline (may be empty); the last error response
 //   2  the target
 //   3  the Content-Type
 //   4  the traceparent; tracestate; baggage; event
@@ -112,11 +112,13 @@ std::string request_column(const Message& message) {
   if (message.is_detached) text += 'd';
   if (message.may_be_early) text += 'e';
   if (message.queue_check != QueueCheck::needed) text += message.queue_check == QueueCheck::clear ? 'c' : 'b';
-  if (message.own_options || message.attempts != Attempts())
+  if (message.own_options || message.attempts != Attempts() || message.response)
     text += " " + to_string(message.attempts) + " " + std::to_string(options.timeout.count()) + " " +
             std::to_string(options.most_runs) + " " + store::key_text(options.cron) + " " +
             store::key_text(options.on_dead);
-  if (options.deadline) text += " " + std::to_string(options.deadline->count());
+  if (options.deadline || message.response) text += ' ';
+  if (options.deadline) text += std::to_string(options.deadline->count());
+  if (message.response) text += " " + store::key_text(message.response->bytes());
   text.append("\n").append(message.target).append("\n").append(message.body->type());
   text.append("\n").append(message.trace);
   if (message.own_options)
@@ -156,9 +158,13 @@ Message parse_message_row(const store::ResultRow& row) {
     message.attempts = parse_attempts(take_until(words, ' '));
     const Millis timeout(integer_or(take_until(words, ' '), 0));
     const std::int64_t most_runs = integer_or(take_until(words, ' '), 0);
-    message.set_options({take_decoded_word(words), take_decoded_word(words), timeout, most_runs,
-                         take_decoded_word(context), take_decoded_word(context), take_decoded_word(context),
-                         words.empty() ? std::nullopt : std::optional(Millis(integer_or(words, 0)))});
+    MessageOptions options{
+        take_decoded_word(words),   take_decoded_word(words),  timeout, most_runs, take_decoded_word(context),
+        take_decoded_word(context), take_decoded_word(context)};
+    if (const auto deadline = take_until(words, ' '); !deadline.empty())
+      options.deadline = Millis(integer_or(deadline, 0));
+    message.set_options(std::move(options));
+    if (!words.empty()) message.response = keys::Value::make(take_decoded_word(words));
   }
   return message;
 }
@@ -185,19 +191,24 @@ std::int64_t sequence_of(const Message& message) {
   return std::int64_t{1} + ring::fingerprint32(message.receiver);
 }
 
+// It is positive for every schedule, so that the column's partial index also finds those among a large backlog.
+std::int64_t valid_from_column(const Message& message) {
+  if (message.is_dead()) return 0;
+  return std::max<std::int64_t>(store::millis(message.valid_from), message.repeats() ? 1 : 0);
+}
+
 // `list` is the one that the message is spilled to, if any.
 void insert_message(const Message& message, store::PartRows& rows, const SpillList* list = nullptr) {
   const std::int64_t sequence =
       list != nullptr && list->kind == SpillList::Kind::queue ? sequence_of(message) : 0;
   const auto text = [&rows](std::string_view raw) { return rows.keep(store::key_text(raw)); };
-  rows.insert(
-      message_table,
-      {message.number + (list != nullptr ? spilled_number_offset : 0), rows.keep(to_string(message.id)),
-       text(message.name), text(message.receiver), store::Bytes{rows.keep(request_column(message))},
-       store::millis(message.due), message.every.count(), message.failures,
-       store::millis(message.failing_since), text(message.cause), text(message.queue),
-       store::millis(message.is_dead() ? WallTime{} : message.valid_from), list != nullptr ? list->id : 0,
-       list != nullptr ? list->place_of(message) : 0, sequence});
+  rows.insert(message_table,
+              {message.number + (list != nullptr ? spilled_number_offset : 0),
+               rows.keep(to_string(message.id)), text(message.name), text(message.receiver),
+               store::Bytes{rows.keep(request_column(message))}, store::millis(message.due),
+               message.every.count(), message.failures, store::millis(message.failing_since),
+               text(message.cause), text(message.queue), valid_from_column(message),
+               list != nullptr ? list->id : 0, list != nullptr ? list->place_of(message) : 0, sequence});
 }
 
 const SpillList* list_with_id(const OutboxPtr& outbox, std::int64_t id) {
@@ -408,6 +419,17 @@ store::Answer<void> check_other_lists(store::Sql& db, std::string_view key, cons
   return {};
 }
 
+// The columns for parse_message_row(), with only the start of `request`, which is enough for its first three lines.
+const std::string listed_columns =
+    "key, slice, number, id, name, receiver, substr(request, 1, 6144), due, every, failures, "
+    "failing_since, cause, queue, valid_from, list";
+
+KeyedMessage listed_message(const store::ResultRow& row) {
+  return row.number(list_column) == 0
+             ? message_from_row(row)
+             : KeyedMessage{store::key_of(row.text(0)), spilled_from_row(row).message};
+}
+
 struct ListedRow {
   KeyedMessage item;
   bool is_live;
@@ -416,21 +438,16 @@ struct ListedRow {
 // Returns the scan's next `most` rows, sorted by key and Message::number. Unlike the column `number`, that doesn't
 // change in a refill, which therefore can't move a message behind the cursor.
 //
-// Reads only the start of `request`, which is enough for its first three lines. The query for a single key names its
-// slice, so that Citus needs only one worker.
+// The query for a single key names its slice, so that Citus needs only one worker.
 store::Answer<std::vector<ListedRow>> read_listed_rows(store::Sql& db, const MessageScan& scan, int most) {
   const auto select = [&](const std::string& is_live) {
-    return "SELECT key, slice, number, id, name, receiver, substr(request, 1, 4096), due, every, failures, "
-           "failing_since, cause, queue, valid_from, list, CAST(CASE WHEN list = 0 OR " +
-           is_live + " THEN 1 ELSE 0 END AS bigint) FROM ringside_messages AS listed WHERE " +
-           (scan.only_failed ? "failures > 0 AND " : "");
+    return "SELECT " + listed_columns + ", CAST(CASE WHEN list = 0 OR " + is_live +
+           " THEN 1 ELSE 0 END AS bigint) FROM ringside_messages AS listed WHERE " +
+           (scan.only_failed ? "failures > 0 AND " : "") + (scan.only_repeating ? "valid_from > 0 AND " : "");
   };
   std::vector<ListedRow> rows;
   const auto add = [&](const store::ResultRow& row) {
-    const bool is_spilled = row.number(list_column) != 0;
-    rows.push_back({{store::key_of(row.text(0)),
-                     is_spilled ? spilled_from_row(row).message : message_from_row(row).message},
-                    row.number(list_column + 1) != 0});
+    rows.push_back({listed_message(row), row.number(list_column + 1) != 0});
   };
   const auto read_key = [&](std::string_view key, std::int64_t after) {
     const std::string branch =
@@ -781,6 +798,32 @@ store::Answer<std::vector<QueueDepth>> count_queues(store::Sql& db, const QueueS
       });
   if (!done) return std::move(done).error();
   return depths;
+}
+
+// A message's id begins with the time that it was scheduled for, so the greatest one is the newest.
+store::Answer<std::vector<FailureGroup>> group_failures(store::Sql& db, int most) {
+  std::vector<FailureGroup> groups;
+  std::vector<keys::RepeatId> examples;
+  auto done = db.select(
+      "SELECT queue, cause, count(nullif(due, 0)), count(*), min(key), max(id) FROM ringside_messages WHERE "
+      "failures > 0 AND (list = 0 OR " +
+          is_live_sql("ringside_messages") +
+          ") GROUP BY queue, cause ORDER BY count(*) DESC, queue, cause LIMIT $1",
+      {most}, [&](const store::ResultRow& row) {
+        groups.push_back({store::key_of(row.text(0)), store::key_of(row.text(1)), row.number(2),
+                          row.number(3) - row.number(2), store::key_of(row.text(4))});
+        examples.push_back(keys::parse_repeat_id(row.text(5)).value_or(keys::RepeatId()));
+      });
+  if (done && !examples.empty())
+    done = db.select_of_ids("SELECT " + listed_columns + " FROM ringside_messages WHERE ", examples,
+                            [&](const store::ResultRow& row) {
+                              const KeyedMessage found = listed_message(row);
+                              for (FailureGroup& each : groups)
+                                if (each.queue == found.message->queue && each.cause == found.message->cause)
+                                  each.example = found;
+                            });
+  if (!done) return std::move(done).error();
+  return groups;
 }
 
 // In the `paused` column, each pattern is surrounded by spaces.

@@ -29,6 +29,8 @@ struct MessageScan {
   std::string after{};  // the page starts after message `after_number` of this key
   std::int64_t after_number = 0;
   bool only_failed = false;  // only failing and dead-lettered messages; uses an index
+  bool only_repeating =
+      false;  // skips most messages that aren't schedules, using an index. `has` must reject the rest
   // Only messages that pass this filter are listed.
   std::function<bool(const Message&)> has = [](const Message&) { return true; };
 };
@@ -81,6 +83,17 @@ struct QueueDepth {
 // Reads the whole table, because an index by queue would slow down every write for the sake of a rare call.
 [[nodiscard]] store::Answer<std::vector<QueueDepth>> count_queues(store::Sql&, const QueueScan&,
                                                                   WallTime now);
+
+// The failing and dead-lettered messages of one queue whose last attempts had the same Message::cause.
+struct FailureGroup {
+  std::string queue, cause;
+  std::int64_t failing = 0, dead = 0;
+  std::string first_key{};  // the first outbox with such a message, in the order of list_messages()
+  std::optional<KeyedMessage>
+      example{};  // the newest; nullopt: it has changed in the meantime. Its body may be truncated
+};
+// Returns the `most` largest groups, largest first. Reads all failed messages, but no others.
+[[nodiscard]] store::Answer<std::vector<FailureGroup>> group_failures(store::Sql&, int most);
 
 // Read and change the paths and queues to which deliveries are paused. Call both only on server 0.
 [[nodiscard]] store::Answer<PausedPaths> paused_paths(store::Sql&);

@@ -1,5 +1,7 @@
 #include "daemon/messages/wire.hpp"
 
+#include <ranges>
+
 #include "daemon/api/json_body.hpp"
 #include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
@@ -49,6 +51,7 @@ api::Json message_json(const KeyedMessage& keyed, const MessageStates& states) {
   if (message.failures > 0) json["failures"] = message.failures;
   if (message.attempts.crashes > 0) json["crashes"] = message.attempts.crashes;
   if (!message.cause.empty()) json["cause"] = message.cause;
+  if (message.response) json["response"] = message.response->bytes();
   if (const WallTime last = message.attempts.last; last != WallTime{})
     json[message.is_dead() ? "died" : "failed"] = rfc3339(last);
   return json;
@@ -57,10 +60,11 @@ api::Json message_json(const KeyedMessage& keyed, const MessageStates& states) {
 }  // namespace
 
 Result<MessageQuery, api::Problem> read_message_query(const api::Query& query, int most) {
-  const std::vector<std::string_view> known{"limit",    "failing",         "state", "key",   "prefix",
-                                            "receiver", "receiver_prefix", "path",  "cause", "after",
-                                            "queue"};
-  if (auto problem = api::refuse_other_parameters(query, known, {"failing"})) return std::move(*problem);
+  const std::vector<std::string_view> known{"limit",  "failing",  "state",           "key",
+                                            "prefix", "receiver", "receiver_prefix", "path",
+                                            "cause",  "after",    "queue",           "repeating"};
+  if (auto problem = api::refuse_other_parameters(query, known, {"failing", "repeating"}))
+    return std::move(*problem);
   const auto text = [&query](std::string_view name) { return std::string(query.get(name).value_or("")); };
   const std::string state = text("state"), receiver = text("receiver"),
                     receiver_prefix = text("receiver_prefix"), path = text("path"), cause = text("cause"),
@@ -78,20 +82,22 @@ Result<MessageQuery, api::Problem> read_message_query(const api::Query& query, i
     return api::Problem{api::Code::bad_request,
                         "after must be a number and a key, as in a page's `next` link"};
 
+  const bool only_repeating = query.flag("repeating");
   const auto matches_filters = [=](const Message& message) {
     return (state.empty() || (state == "dead") == message.is_dead()) &&
            (receiver.empty() || message.receiver == receiver) &&
            message.receiver.starts_with(receiver_prefix) &&
            (queue.empty() || matches_path(queue, message.queue)) &&
-           (path.empty() || matches_path(path, message.path())) && message.cause.find(cause) != cause.npos;
+           (path.empty() || matches_path(path, message.path())) && (!only_repeating || message.repeats()) &&
+           (message.cause.contains(cause) || (message.response && message.response->bytes().contains(cause)));
   };
   const bool only_failed = query.flag("failing") || state == "failing" || state == "dead" || !cause.empty();
   // When one key is listed, the default page is large enough for all of its messages, not counting dead
   // letters.
-  MessageQuery parsed{
-      {text("key"), text("prefix"), std::string(after), *number, only_failed, matches_filters},
-      query.get("key") && !query.get("limit") ? limits::state_list_rows : most,
-      state};
+  MessageQuery parsed{{text("key"), text("prefix"), std::string(after), *number, only_failed, only_repeating,
+                       matches_filters},
+                      query.get("key") && !query.get("limit") ? limits::state_list_rows : most,
+                      state};
   for (const auto& [name, value] : query.parts())
     if (name != "after") parsed.parameters += name + "=" + http::percent_encode(value) + "&";
   return parsed;
@@ -153,6 +159,23 @@ std::string render_message_with_body(const KeyedMessage& keyed, const MessageSta
     api::put_bytes(json, "body", body->bytes());
   }
   return api::dump(json) + "\n";
+}
+
+// A group's link starts at its first key, which spares a client the empty pages before a small group.
+std::string render_failure_groups(std::span<const FailureGroup> groups, int most,
+                                  const MessageStates& states) {
+  api::Json listed = api::Json::array();
+  for (const FailureGroup& group : groups | std::views::take(most)) {
+    api::Json json{
+        {"queue", group.queue}, {"cause", group.cause}, {"failing", group.failing}, {"dead", group.dead}};
+    if (group.example) json["example"] = message_json(*group.example, states);
+    json["messages"] = std::string(messages_path) + "?queue=" + http::percent_encode(group.queue) +
+                       "&cause=" + http::percent_encode(group.cause) + "&after=0-" +
+                       http::percent_encode(group.first_key);
+    listed.push_back(std::move(json));
+  }
+  return api::dump(api::Json{{"failures", std::move(listed)}, {"incomplete", std::ssize(groups) > most}}) +
+         "\n";
 }
 
 Result<std::string, api::Problem> read_pause_pattern(std::string_view target) {

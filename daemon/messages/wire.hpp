@@ -1,4 +1,4 @@
-// Parses the parameters of /v1/messages, /v1/queues and /v1/pauses, and renders their JSON responses. Pure: no clock, I/O
+// Parses the parameters of /v1/messages, /v1/queues, /v1/failures and /v1/pauses, and renders their JSON responses. Pure: no clock, I/O
 // or threads.
 #pragma once
 
@@ -15,7 +15,7 @@ namespace ringside::messages {
 inline constexpr std::string_view send_path = "/v1/send",
                                   messages_path = "/v1/messages";  // followed by a key
 inline constexpr std::string_view pauses_path = "/v1/pauses";      // followed by a path of the app
-inline constexpr std::string_view queues_path = "/v1/queues";
+inline constexpr std::string_view queues_path = "/v1/queues", failures_path = "/v1/failures";
 
 // The parts of a message's state that its row in the store doesn't record: which paths are paused, and which
 // messages are being delivered right now.
@@ -48,6 +48,10 @@ struct MessageQuery {
                                               const MessageStates&);
 [[nodiscard]] std::string render_message_with_body(const KeyedMessage&,
                                                    const MessageStates&);  // with its body
+
+// Lists the first `most` groups, and says whether there are more.
+[[nodiscard]] std::string render_failure_groups(std::span<const FailureGroup>, int most,
+                                                const MessageStates&);
 
 // Parses what follows /v1/pauses into one of PausedPaths::patterns. Empty: neither a path nor a queue is given.
 [[nodiscard]] Result<std::string, api::Problem> read_pause_pattern(std::string_view target);

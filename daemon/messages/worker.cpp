@@ -25,6 +25,7 @@ Worker::Worker(Node& shared, worker::WorkerSetup setup)
 void Worker::choose_stages(worker::FeatureStages& stages) {
   if (!stages.has_turn() || !stages.request().is_delivery()) return;
   if (auto& request = stages.request(); !request.event) request.flow = request.feature_field(queue_field);
+  stages.request().schedule = stages.request().feature_field(schedule_field);
   using enum worker::FeatureStages::Position;
   const keys::Turn& turn = stages.turn_stage().turn();
   auto& slot = stages.add<JobSlotStage>(before_turn, turn, stages.turn_stage().timing(), job_slots_);

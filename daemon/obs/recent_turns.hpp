@@ -1,9 +1,10 @@
 // The most recent turns that one worker has served, which are shown when a key is inspected (decisions/0117).
 // A turn is the handling of one request while it has exclusive access to its key.
 //
-// Because every turn is recorded, entries have a fixed size and live in small ring buffers called groups. The
+// Because every turn is recorded, entries are reused, and live in small ring buffers called groups. The
 // key's hash selects the group, so a busy key only displaces the keys that share its groups. Reads go to a
-// different group than writes, so that a key's reads don't displace its state changes.
+// different group than writes, so that a key's reads don't displace its state changes. Failed turns are also
+// kept in groups of their own, where only other failures can displace them.
 #pragma once
 
 #include <algorithm>
@@ -16,6 +17,7 @@
 
 #include "daemon/base/limits.hpp"
 #include "daemon/base/time.hpp"
+#include "daemon/obs/turn_details.hpp"
 
 namespace ringside::obs {
 
@@ -55,7 +57,8 @@ struct TurnResult {
   std::uint16_t status = 0;  // 0: there was no response
   // Whether the turn changed the key's state; nullopt if the store had not responded when the request ended.
   std::optional<bool> has_changed = false;
-  bool is_replay = false;  // a stored response was replayed, so the app did not run
+  bool is_replay = false;   // a stored response was replayed, so the app did not run
+  bool has_failed = false;  // the request was sent to the app, and ended with an error
 };
 
 struct RecentTurn {
@@ -66,6 +69,14 @@ struct RecentTurn {
   TruncatedText<10> method{};
   TruncatedText<72> path{};  // without the query, which may contain a secret
   TruncatedText<36> request_id{};
+  TurnDetails details{};
+};
+
+// Turns of one key that have failed in the same way.
+struct FailedTurns {
+  RecentTurn last;
+  Instant first_ended{};
+  std::uint64_t count = 1;
 };
 
 class RecentTurns {
@@ -80,15 +91,16 @@ class RecentTurns {
     return entry.turn;
   }
 
-  // Appends the turns of the key, in no particular order.
-  void collect(std::string_view key, std::vector<RecentTurn>& out) const {
-    const std::size_t hash = hash_of(key);
-    for (const bool is_read : {false, true}) {
-      const std::unique_ptr<Group>& group = groups_[index_of(hash, is_read)];
-      for (std::size_t i = 0; group && i < std::min(group->added, limits::key_turns); ++i)
-        if (group->entries[i].hash == hash) out.push_back(group->entries[i].turn);
-    }
-  }
+  // Keeps a copy of a failed turn. A repetition only updates its entry, so that a job which fails every second
+  // doesn't displace the key's other failures.
+  void add_failure(std::string_view key, const RecentTurn&);
+
+  // These append the key's entries, in no particular order.
+  void collect(std::string_view key, std::vector<RecentTurn>& out) const;
+  void collect(std::string_view key, std::vector<FailedTurns>& out) const;
+
+  // Removes the TurnDetails from all entries of the key.
+  void erase_details(std::string_view key);
 
  private:
   struct Entry {
@@ -99,6 +111,10 @@ class RecentTurns {
     std::size_t added = 0;
     std::array<Entry, limits::key_turns> entries;
   };
+  struct FailureEntry {
+    std::size_t hash = 0;
+    FailedTurns turns;
+  };
 
   // Entries identify their key only by this hash. The ring's 32-bit hash would be too short, because a
   // collision is likely among 100,000 keys.
@@ -108,6 +124,7 @@ class RecentTurns {
   }
 
   std::array<std::unique_ptr<Group>, limits::turn_groups> groups_;
+  std::array<std::vector<FailureEntry>, limits::failure_groups> failure_groups_;
 };
 
 }  // namespace ringside::obs

@@ -38,6 +38,19 @@ config::Environment app_environment(const PlanInput& input, const Plan& plan) {
   return all;
 }
 
+// Returns the URLs at which this machine reaches these listeners. One with port 0 is left out, because only the daemon
+// will know its port.
+std::vector<std::string> local_urls(const std::vector<std::string>& listeners) {
+  std::vector<std::string> urls;
+  for (const std::string& text : listeners) {
+    auto address = parse_http_address(text);
+    if (!address || (!address->is_unix() && address->port == 0)) continue;
+    if (address->is_wildcard()) address->host = "127.0.0.1";
+    urls.push_back(url_of(*address));
+  }
+  return urls;
+}
+
 // Returns the address at which local processes reach a listener. The default port depends on input.slot.
 Result<Address, std::string> plan_listener(const PlanInput& input, const Ports& ports, Plan& plan,
                                            const std::string& name, const std::string& text, int offset) {
@@ -89,6 +102,9 @@ Result<Plan, std::string> make_plan(const PlanInput& input, const Ports& ports) 
   const auto api = plan_listener(input, ports, plan, "api", config.listen.api.front(), 0);
   if (!api) return api.error();
   plan.api = url_of(*api);
+  for (const std::string& url : api->is_unix() ? local_urls(config.listen.api) : std::vector{plan.api})
+    if (plan.ui.empty() && url.starts_with("http")) plan.ui = url + "/ui";
+  plan.ingress = local_urls(config.listen.ingress);
   const auto peer = plan_listener(input, ports, plan, "peer", config.listen.peer, 1);
   if (!peer) return peer.error();
   plan.peer = peer->to_string();

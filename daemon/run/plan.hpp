@@ -22,11 +22,13 @@ struct Ports {
 };
 
 struct Plan {
-  std::string name;  // the daemon's member name
-  std::string api;   // the API's URL for RINGSIDE_ADDR: http://127.0.0.1:7600 or unix:///path
-  std::string peer;  // the peer listener's host:port, for other instances on this machine
-  std::string app;   // the app's address
-  std::string note;  // extra text for the message that `ringside run` prints at start
+  std::string name;                  // the daemon's member name
+  std::string api;                   // the API's URL for RINGSIDE_ADDR: http://127.0.0.1:7600 or unix:///path
+  std::string peer;                  // the peer listener's host:port, for other instances on this machine
+  std::string app;                   // the app's address
+  std::string ui;                    // the web UI's URL; empty: the API only listens on unix sockets
+  std::vector<std::string> ingress;  // the URLs of listen.ingress
+  std::string note;                  // extra text for the message that `ringside run` prints at start
   std::vector<std::string> daemon_arguments;  // the arguments that follow `ringside agent`
   config::Environment app_environment;
   std::set<std::uint16_t> spare_ports;  // ports from Ports::any that the plan already uses

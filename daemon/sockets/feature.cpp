@@ -61,6 +61,20 @@ constexpr std::string_view usage =
     R"(GET  /v1/sockets              list open sockets (GET, POST or DELETE .../{key}; POST or DELETE .../{key}/{id})
 )";
 
+// The other changes are ringside's own bookkeeping.
+void list_effects(const keys::Operations& operations, obs::TurnLinks& out) {
+  const auto closes = [](const Payload& payload) { return payload.kind == Payload::Kind::close; };
+  for (const SocketChange& each : operations.of<SocketChange>()) {
+    if (const auto* const send = std::get_if<SendToSocket>(&each))
+      out.add({.kind = closes(send->payload) ? "disconnect" : "send_to_socket", .id = to_string(send->id)});
+    else if (const auto* const broadcast = std::get_if<Broadcast>(&each))
+      out.add({closes(broadcast->payload) ? "disconnect" : "broadcast"});
+    else if (const auto* const handled = std::get_if<HandleMessage>(&each);
+             handled != nullptr && handled->close)
+      out.add({.kind = "disconnect", .id = to_string(handled->id)});
+  }
+}
+
 std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup& setup) {
   return std::make_unique<Node>(setup);
 }
@@ -73,6 +87,7 @@ const worker::Feature& feature() {
                                            .endpoints = endpoints,
                                            .usage = usage,
                                            .effects = effects(),
+                                           .list_effects = list_effects,
                                            .response_fields = response_fields,
                                            .response_fields_hint =
                                                "; one that accepts a socket or a socket message can also set "

@@ -54,6 +54,16 @@ constexpr std::string_view usage =
 GET  /v1/streams              list streams (?key=)
 )";
 
+void list_effects(const keys::Operations& operations, obs::TurnLinks& out) {
+  using enum StreamChange::Kind;
+  for (const StreamChange& each : operations.of<StreamChange>()) {
+    if (each.kind == create) out.add({.kind = "create_stream", .name = each.name});
+    if (each.kind == remove) out.add({.kind = "delete_stream", .name = each.name});
+    if (each.bytes() > 0) out.add({.kind = "append", .name = each.name});
+    if (each.closes) out.add({.kind = "close_stream", .name = each.name});
+  }
+}
+
 std::unique_ptr<worker::FeatureNode> make_node(worker::NodeSetup&) {
   return std::make_unique<Node>();
 }
@@ -66,6 +76,7 @@ const worker::Feature& feature() {
                                            .endpoints = endpoints,
                                            .usage = usage,
                                            .effects = effects(),
+                                           .list_effects = list_effects,
                                            .response_fields = response_fields,
                                            .response_fields_hint = " and Ringside-Stream",
                                            .command_line = &command_line()};

@@ -421,6 +421,12 @@ void Worker::add_stats(std::shared_ptr<api::Stats> sum, std::function<void()> ne
   });
 }
 
+void Worker::erase_turn_details(std::string key) {
+  boost::asio::post(state_->context.io, [state = state_.get(), key = std::move(key)] {
+    state->load.recent_turns.erase_details(key);
+  });
+}
+
 void Worker::after_pending_work(std::function<void()> next) {
   boost::asio::post(state_->context.io, std::move(next));
 }

@@ -57,9 +57,13 @@ struct NotedAdmin final : api::Admin, api::Configuration {
     text = key;
     reply(note("ask_owners"));
   }
-  void inspect_key(const std::string& key, api::Reply reply) override {
+  void inspect_key(const std::string& key, bool with_details, api::Reply reply) override {
     text = key;
-    reply(note("inspect_key"));
+    reply(note(with_details ? "inspect_key with details" : "inspect_key"));
+  }
+  void erase_turn_details(const std::string& key, api::Reply reply) override {
+    text = key;
+    reply(note("erase_turn_details"));
   }
   void find_past_owner(const std::string& key, WallTime time, api::Reply reply) override {
     text = key;

@@ -78,6 +78,7 @@ void Message::set_options(MessageOptions given) {
 std::size_t Message::bytes() const {
   std::size_t sum = sizeof(Message) + receiver.size() + name.size() + target.size() + trace.size() +
                     body->bytes().size() + body->type().size();
+  if (response) sum += response->bytes().size();
   if (const MessageOptions* const given = own_options.get())
     sum += sizeof(*given) + given->cron.size() + given->on_dead.size() + given->tracestate.size() +
            given->baggage.size() + given->event.size();
@@ -170,6 +171,7 @@ Message Message::retried(WallTime now) const {
   next.failures = 0;
   next.failing_since = {};
   next.cause.clear();
+  next.response = nullptr;
   next.attempts = {attempts.poison_status};
   next.due = now;
   next.valid_from = {};

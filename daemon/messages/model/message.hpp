@@ -97,9 +97,10 @@ struct Message {
   Millis every{};  // the repeat interval; 0: none
   WallTime due{};  // time of the next attempt; the epoch: the message is dead-lettered
   std::int64_t failures = 0;
-  WallTime failing_since{};  // moved forward by any time during which no attempt was possible
-  std::string cause{};       // the reason for the last failure
-  std::int64_t number = 0;   // the position in the outbox; set by Outbox::with()
+  WallTime failing_since{};   // moved forward by any time during which no attempt was possible
+  std::string cause{};        // the reason for the last failure
+  keys::ValuePtr response{};  // the start of that failure's response; null: none
+  std::int64_t number = 0;    // the position in the outbox; set by Outbox::with()
   Attempts attempts{};
   // For schedules and retries: the earliest time that a correct clock can show while `due` is pending.
   WallTime valid_from{};

@@ -88,6 +88,7 @@ Message after_attempt(Message message, const FailedAttempt& attempt, Rng& rng, c
   if (is_failure) {
     if (message.failures++ == 0) message.failing_since = has_run ? attempt.ended : attempt.began;
     message.cause = attempt.cause.substr(0, limits::message_field_bytes);
+    message.response = attempt.response.empty() ? nullptr : keys::Value::make(attempt.response);
     attempts.last = attempt.ended;
   }
   if (is_failure && is_last_attempt(message, attempt)) {

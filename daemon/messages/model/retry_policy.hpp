@@ -29,6 +29,7 @@ struct FailedAttempt {
   WallTime began{}, ended{};
   Millis retry_after{};                      // the delay that the app has asked for
   PoisonStatus before = PoisonStatus::none;  // the message's status before this attempt began
+  std::string_view response{};               // the start of the error response; may be empty
 };
 
 // Returns the change to the outbox if the attempt leads to neither a retry nor a dead letter:

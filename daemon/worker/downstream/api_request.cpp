@@ -13,6 +13,7 @@ namespace ringside::worker {
 
 bool ApiRequest::begin(const http::RequestHead& head, const Client& client) {
   client_ = &client;
+  role_ = client.access != nullptr ? client.access->determine_role(head, client.caller).role : Role::ops;
   method_ = head.method;
   target_ = head.target;
   authority_ = head.authority;
@@ -36,9 +37,12 @@ api::Response ApiRequest::answer(const Context& context, const WaitState& wait_s
   const std::string_view target = target_;
   const auto query_start = target.find('?');
   const api::Request request{
-      method_, target.substr(0, query_start),
-      query_start == std::string_view::npos ? std::string_view() : target.substr(query_start + 1), body_,
-      last_event_id_};
+      method_,
+      target.substr(0, query_start),
+      query_start == std::string_view::npos ? std::string_view() : target.substr(query_start + 1),
+      body_,
+      last_event_id_,
+      role_};
   const auto served_by = [&context](std::string_view key) {
     return std::string(place_of(context, key).member.name);
   };

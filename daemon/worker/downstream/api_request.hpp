@@ -48,6 +48,7 @@ class ApiRequest {
   std::string method_, target_, authority_, body_, last_event_id_;
   TraceFields trace_fields_;
   bool takes_trailers_ = false;
+  Role role_ = Role::none;
   const Client* client_ = nullptr;  // owned by the connection, which outlives its requests
 };
 

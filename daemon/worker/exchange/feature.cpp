@@ -7,6 +7,7 @@ void Declarations::add(const Feature& feature) {
   endpoints.add(feature.endpoints);
   usage += feature.usage;
   for (const EffectType& each : feature.effects) effects.push_back(&each);
+  if (feature.list_effects != nullptr) list_effects.push_back(feature.list_effects);
   for (const ResponseField& each : feature.response_fields) response_fields.push_back(&each);
   response_fields_hint += feature.response_fields_hint;
 }

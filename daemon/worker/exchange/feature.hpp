@@ -20,6 +20,7 @@
 #include "daemon/base/assert.hpp"
 #include "daemon/base/type_tag.hpp"
 #include "daemon/obs/catalog.hpp"
+#include "daemon/obs/turn_details.hpp"
 #include "daemon/worker/request/fields.hpp"
 #include "daemon/worker/request/route.hpp"
 
@@ -29,6 +30,7 @@ struct Extension;
 
 namespace ringside::keys {
 class KeyService;
+class Operations;
 class PartType;
 struct Change;
 }  // namespace ringside::keys
@@ -55,12 +57,16 @@ struct EffectType : api::EffectSyntax {
   void (*apply)(TurnEffects&, api::Effect&);
 };
 
+// Describes a feature's own operations among those that a turn has committed, for the key's recent turns.
+using ListEffects = void (*)(const keys::Operations&, obs::TurnLinks& out);
+
 struct Feature {
   const store::PartTables& tables;                    // the feature's tables in the store
   std::unique_ptr<FeatureNode> (*start)(NodeSetup&);  // creates the feature's state in this member
   std::span<const Endpoint> endpoints{};
   std::string_view usage{};  // the lines that describe the endpoints on the API's front page
   std::span<const EffectType> effects{};
+  ListEffects list_effects = nullptr;
   std::span<const ResponseField> response_fields{};
   // Continues the sentence that tells the app's developer which Ringside-* headers a response can set.
   std::string_view response_fields_hint{};
@@ -178,6 +184,7 @@ struct Declarations {
   Endpoints endpoints;
   std::string usage;
   std::vector<const api::EffectSyntax*> effects;  // each is an EffectType
+  std::vector<ListEffects> list_effects;
   std::vector<const ResponseField*> response_fields;
   std::string response_fields_hint;
 };

@@ -81,6 +81,7 @@ void HttpExchange::start(bool end, RequestSource source, std::size_t body_read) 
   upstream_head_ = context_.upstream_heads->take();
   upstream_head_->begin(context_, request_);
   last_failure_.clear();
+  error_response_.clear();
   request_.prepare(forwarding_, context_, started_, request_.http().expect_continue && !end);
   context_.retry_budget.count_request(started_);
   stages().on_source(source);
@@ -263,6 +264,11 @@ void HttpExchange::interim(http::ResponseHead& head) {
 }
 
 void HttpExchange::reply(http::ResponseHead& head, bool end) {
+  // A late response must not replace the error that the client has already got.
+  if (request_.has_turns(context_) && (has_client() || !error_response_.has_failed())) {
+    request_.fails_with(head.status) ? error_response_.begin(head) : error_response_.clear();
+    if (end) error_response_.check_grpc_status(head.fields);
+  }
   Response response{head, end};
   if (stages_->on_response(response) == Next::go) send_response_head(response);
 }
@@ -314,6 +320,11 @@ std::size_t HttpExchange::reply_window() const {
 }
 
 void HttpExchange::reply_body(std::string_view data) {
+  error_response_.add(data);
+  pass_on_body(data);
+}
+
+void HttpExchange::pass_on_body(std::string_view data) {
   if (diverted_to_ != nullptr && diverted_to_->on_response_body(data) == Next::stop) return;
   if (forwarding_.piece_passed(Clock::now(), data.size())) set_timer();
   reply_bytes_ += data.size();
@@ -322,7 +333,7 @@ void HttpExchange::reply_body(std::string_view data) {
 }
 
 void HttpExchange::reply_body_of(net::Pipe& pipe) {
-  if (diverted_to_ != nullptr) return reply_body(content_of(pipe));
+  if (diverted_to_ != nullptr || error_response_.wants_body()) return reply_body(content_of(pipe));
   if (forwarding_.piece_passed(Clock::now(), pipe.size())) set_timer();
   reply_bytes_ += pipe.size();
   if (forwarding_.is_endless()) stages_->on_endless_response(nullptr);
@@ -330,6 +341,7 @@ void HttpExchange::reply_body_of(net::Pipe& pipe) {
 }
 
 void HttpExchange::reply_end(const http::Trailers& trailers) {
+  if (!trailers.empty() && request_.has_turns(context_)) error_response_.check_grpc_status(trailers);
   if (diverted_to_ != nullptr && diverted_to_->on_response_end(trailers) == Next::stop) return;
   if (forwarding_.is_endless()) stages_->on_endless_response(&trailers);
   std::optional<http::Trailers> changed;
@@ -369,9 +381,14 @@ void HttpExchange::refuse(api::Code code, obs::Counter& limit, std::string why) 
   answer({.code = code, .detail = std::move(why)});
 }
 
-void HttpExchange::answer(api::Problem problem) {
+void HttpExchange::report_error(const api::Problem& problem) {
   const api::CodeRow& row = api::row(problem.code);
-  if (has_client()) stages_->on_error(problem.status.value_or(row.status), row.name);
+  if (request_.has_turns(context_)) error_response_.set(problem.detail);
+  stages_->on_error(problem.status.value_or(row.status), row.name);
+}
+
+void HttpExchange::answer(api::Problem problem) {
+  if (has_client()) report_error(problem);
   finish();
   if (has_client())
     send_problem(*downstream_, std::move(problem), context_, request_, forwarding_.routing(), *stages_);
@@ -388,8 +405,7 @@ void HttpExchange::fail_client(api::Problem problem) {
     handle_->leave();
     return client.abort_reply();
   }
-  const api::CodeRow& row = api::row(problem.code);
-  stages_->on_error(problem.status.value_or(row.status), row.name);
+  report_error(problem);
   handle_->leave();
   send_problem(client, std::move(problem), context_, request_, forwarding_.routing(), *stages_);
 }

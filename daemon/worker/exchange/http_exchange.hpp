@@ -13,6 +13,7 @@
 #include "daemon/worker/exchange/attempt.hpp"
 #include "daemon/worker/exchange/downstream.hpp"
 #include "daemon/worker/exchange/stage.hpp"
+#include "daemon/worker/request/error_response.hpp"
 #include "daemon/worker/request/request_body.hpp"
 
 namespace ringside::worker {
@@ -101,6 +102,7 @@ class HttpExchange final : public net::Deletable {
   // Routes the rest of the response through `stage` first. Null ends the diversion.
   void divert(Stage* stage) { diverted_to_ = stage; }
   void resume(const Stage&, Response&);  // passes on response headers that the stage had held back
+  void pass_on_body(std::string_view);   // likewise for its body
 
   [[nodiscard]] Context& context() const { return context_; }
   [[nodiscard]] IncomingRequest& request() { return request_; }
@@ -115,6 +117,8 @@ class HttpExchange final : public net::Deletable {
   // body is.
   [[nodiscard]] bool has_sent_continue() const { return has_sent_continue_; }
   [[nodiscard]] std::uint64_t reply_bytes() const { return reply_bytes_; }  // given to the Downstream so far
+  // Only recorded for a key with turns. It remains valid until the next request starts.
+  [[nodiscard]] const ErrorResponse& error_response() const { return error_response_; }
   // Whether the client is exempt from stall detection. The client of a gRPC stream may be silent for a long
   // time, but only once the app has received a message by which it can accept or reject the call.
   [[nodiscard]] bool client_may_be_silent() const;
@@ -135,6 +139,7 @@ class HttpExchange final : public net::Deletable {
   void carry_out(const auto&) {}  // only stages handle the other actions (Stage::on_action)
   void on_timer();
   void send_response_head(const Response&);
+  void report_error(const api::Problem&);  // tells the stages about an error that the client is about to get
   // Returns true if the client was asked to reconnect instead of being sent this error.
   [[nodiscard]] bool try_ask_to_reconnect(const Response&);
   [[nodiscard]] api::Problem problem_of(const forward::GiveUp&) const;
@@ -148,6 +153,7 @@ class HttpExchange final : public net::Deletable {
   forward::Request forwarding_;
   std::unique_ptr<UpstreamHead> upstream_head_;  // borrowed from the pool; null between requests
   std::string last_failure_;                     // why the last attempt failed
+  ErrorResponse error_response_;
   Instant started_{};
   std::uint64_t reply_bytes_ = 0;
   bool has_sent_continue_ = false;

@@ -41,7 +41,7 @@ void IncomingRequest::clear() {
   may_join_turn = true;
   endpoint = nullptr;
   event.reset();
-  flow = {};
+  flow = schedule = {};
   forbidden_header_error_ = {};
 }
 

@@ -29,7 +29,7 @@ struct OwnRequest {
   std::string_view type{};              // Content-Type; empty: none
   std::array<http::Field, 3> fields{};  // extra headers; those with an empty value are omitted
   // Ringside-* headers that only a feature's stages read. Those with an empty value are omitted.
-  std::array<http::Field, 7> feature_fields{};
+  std::array<http::Field, 8> feature_fields{};
   // Set if the request is a delivery that `key` has stored: its id, its receiving and sending keys, and the
   // traceparent to link to. `sender` is empty unless a turn has sent it.
   std::string_view delivery{}, receiver{}, sender{}, link{};
@@ -126,6 +126,9 @@ struct IncomingRequest {
 
   // --- requests that features make for the app
   [[nodiscard]] bool is_delivery() const { return !metadata.delivery.empty(); }
+  // Whether a response with this status means that the request has failed. A 3xx or 4xx is an ordinary answer for a
+  // client, but ringside's own requests need a 2xx.
+  [[nodiscard]] bool fails_with(int status) const { return status >= (is_delivery() || event ? 300 : 500); }
   // Returns the value of one of Metadata::feature_fields, or an empty string.
   [[nodiscard]] std::string_view feature_field(std::string_view name) const;
 
@@ -156,6 +159,7 @@ struct IncomingRequest {
   std::optional<ConnectionEvent> event;
   // Jobs or events with different flows take turns at the app's slots (forward::SlotPolicy). Only valid in on_source().
   std::string_view flow;
+  std::string_view schedule;  // for a delivery that repeats: how often, in words for the key's recent turns
   // The request is expected not to change its key, so it runs without a turn. If it does change the key, it
   // is run again with one.
   bool is_optimistic = false;

@@ -80,6 +80,7 @@ void Load::add_to(api::Stats& sum, Instant now) const {
   });
   if (sum.inquiry) {
     recent_turns.collect(inquired_key, sum.inquiry->turns);
+    recent_turns.collect(inquired_key, sum.inquiry->failed_turns);
     sum.inquiry->clocks = {Clock::now(), net::wall_now()};
   }
   std::size_t shown = 0;

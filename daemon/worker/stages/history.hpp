@@ -4,6 +4,7 @@
 // stored and retries until it succeeds, such as a message or an alarm. A stage is request middleware.
 #pragma once
 
+#include "daemon/base/text.hpp"
 #include "daemon/keys/access.hpp"
 #include "daemon/worker/stages/timing.hpp"
 
@@ -19,7 +20,8 @@ class HistoryStage final : public Stage {
     return request.is_changing_call() && request.has_key() &&
            (request.endpoint == nullptr || request.endpoint->is_in_history);
   }
-  [[nodiscard]] obs::TurnResult& result() { return result_; }  // for a call that changes the value
+  [[nodiscard]] obs::TurnResult& result() { return result_; }   // for a call that changes the value
+  [[nodiscard]] obs::TurnLinks& effects() { return effects_; }  // for a call that has an effect
 
   // --- Called by TurnStage, because a turn can outlive its client, and then no response reaches this stage.
   void record_commit(const keys::StateSnapshot& snapshot, const std::optional<keys::Change>& change) {
@@ -29,10 +31,12 @@ class HistoryStage final : public Stage {
       result_.has_changed.reset();
     else if (snapshot.value)
       result_.version = snapshot.version.number;
+    if (change) record_effects(*change);
   }
   void record_commit_result(const keys::Settled& settled) {
     using enum keys::CommitResult;
     if (settled.result != stored) result_.version = 0;
+    if (settled.result == refused || settled.result == dropped) effects_.clear();
     if (result_.has_changed.has_value() || settled.result == unsure || settled.result == late) return;
     result_.has_changed = settled.result == stored;
     if (sets_value_ && settled.result == stored) result_.version = settled.version.number;
@@ -49,6 +53,8 @@ class HistoryStage final : public Stage {
                       !request_.here_only;
     return Next::go;
   }
+
+  void on_send(UpstreamHead&) override { was_sent_to_app_ = true; }
 
   // Called before a routing decision is carried out.
   Next on_action(const forward::Action& action) override {
@@ -75,9 +81,32 @@ class HistoryStage final : public Stage {
   void on_end() override {
     if (std::exchange(is_served_here_, false)) add_history_entry();
     result_ = {};
+    effects_.clear();
+    was_sent_to_app_ = false;
   }
 
  private:
+  void record_effects(const keys::Change& change) {
+    effects_.clear();  // those of an earlier run, whose commit has failed
+    if (change.alarm == WallTime{})
+      effects_.add({"cancel_alarm"});
+    else if (change.alarm)
+      effects_.add({.kind = "alarm", .name = rfc3339(*change.alarm)});
+    if (change.operations.empty()) return;
+    for (const ListEffects list : context_.declarations->list_effects) list(change.operations, effects_);
+  }
+
+  [[nodiscard]] obs::TurnLink trigger(obs::RequestKind kind) const {
+    const Metadata& metadata = request_.metadata;
+    if (request_.event) return {.kind = "socket", .id = request_.event->connection};
+    if (kind == obs::RequestKind::alarm) return {"alarm"};
+    if (request_.is_delivery())
+      return {request_.schedule.empty() ? "job" : "schedule", metadata.sender, request_.schedule,
+              metadata.delivery};
+    if (!metadata.callers.empty()) return {"handler"};
+    return {.kind = "client", .name = metadata.client};
+  }
+
   void add_history_entry() {
     const bool is_unchanged = result_.has_changed == false;
     if (request_.metadata.is_long_poll && is_unchanged) return;
@@ -91,12 +120,24 @@ class HistoryStage final : public Stage {
     turn.method.assign(request_.http().method);
     turn.path.assign(target.substr(0, target.find('?')));
     turn.request_id.assign(request_.metadata.request_id);
+    turn.details.trigger.clear();
+    turn.details.trigger.add(trigger(turn.kind));
+    turn.details.effects = effects_;
+    turn.details.response.clear();
+    // A request that was turned away isn't a failed turn, or an overload would displace the real failures.
+    const ErrorResponse& error = exchange_.error_response();
+    turn.result.has_failed = was_sent_to_app_ && (error.has_failed() || !result_.error.empty());
+    if (!turn.result.has_failed) return;
+    turn.details.response = error.text();
+    context_.load->recent_turns.add_failure(request_.key, turn);
   }
 
   const TimingStage& timing_;
   bool is_served_here_ = false;
   bool sets_value_ = false;  // the committed change writes a value, rather than deleting or keeping it
+  bool was_sent_to_app_ = false;
   obs::TurnResult result_;
+  obs::TurnLinks effects_;
 };
 
 // Writes the access log line for a delivery or a ConnectionEvent, at the member that starts the

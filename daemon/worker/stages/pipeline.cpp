@@ -106,7 +106,7 @@ class Stages {
   }
 
   StateApiStage& state_api_stage() {
-    if (!state_api_) state_api_ = std::make_unique<StateApiStage>(exchange_, timing_, history_.result());
+    if (!state_api_) state_api_ = std::make_unique<StateApiStage>(exchange_, timing_, history_);
     return *state_api_;
   }
 

@@ -10,17 +10,17 @@
 // A stage is request middleware.
 #pragma once
 
-#include "daemon/worker/stages/timing.hpp"
+#include "daemon/worker/stages/history.hpp"
 #include "daemon/worker/state/state_call.hpp"
 
 namespace ringside::worker {
 
 class StateApiStage final : public Stage {
  public:
-  StateApiStage(HttpExchange& exchange, TimingStage& timing, obs::TurnResult& result)
+  StateApiStage(HttpExchange& exchange, TimingStage& timing, HistoryStage& history)
       : Stage(exchange),
         timing_(timing),
-        history_result_(result),
+        history_(history),
         resume_timer_(context_.timers, [this] { resume_call(); }) {}
 
   // Called before the request is routed.
@@ -134,7 +134,8 @@ class StateApiStage final : public Stage {
     auto found = std::ranges::find(call_handlers_, make, &decltype(call_handlers_)::value_type::first);
     if (found == call_handlers_.end()) found = call_handlers_.emplace(found, make, make(exchange_));
     scope_.span = timing_.span();
-    scope_.result = &history_result_;
+    scope_.result = &history_.result();
+    scope_.effects = &history_.effects();
     call_ = found->second.get();
     call_->serve(scope_);
   }
@@ -175,7 +176,7 @@ class StateApiStage final : public Stage {
   }
 
   TimingStage& timing_;
-  obs::TurnResult& history_result_;
+  HistoryStage& history_;
   CallScope scope_;
   keys::OwnCallId assigned_call_id_;  // the id that this member has given the call
   std::string turn_key_;              // storage for scope_.key

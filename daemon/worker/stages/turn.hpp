@@ -606,7 +606,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     const auto pending = take_pending();
     Response response{.head = pending->head.get(), .end = pending->is_bodyless, .repeat = pending->repeat};
     if (drop_if_client_left(response) == Next::go) exchange_.resume(*this, response);
-    if (exchange_.active() && !pending->body.empty()) exchange_.reply_body(pending->body);
+    if (exchange_.active() && !pending->body.empty()) exchange_.pass_on_body(pending->body);
     if (!exchange_.active()) return;
     if (pending->is_broken) return exchange_.reply_broken();
     if (pending->trailers) exchange_.reply_end(pending->trailers->get());

@@ -23,6 +23,7 @@ struct CallScope {
   keys::Transaction::Of of{};         // the kind of request that the turn handles
   std::string_view span{};            // the call's span at this node, as a traceparent; empty: none
   obs::TurnResult* result = nullptr;  // receives the outcome for the key's list of recent turns
+  obs::TurnLinks* effects = nullptr;  // likewise for the call's effects
 };
 
 // Returns the deduplication id for the call's current attempt. The id is empty for reads, and for calls that

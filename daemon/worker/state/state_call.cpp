@@ -3,8 +3,10 @@
 #include "daemon/worker/state/state_call.hpp"
 
 #include <algorithm>
+#include <boost/asio/post.hpp>
 #include <utility>
 
+#include "daemon/api/admin.hpp"
 #include "daemon/api/state_keys.hpp"
 #include "daemon/base/assert.hpp"
 #include "daemon/base/limits.hpp"
@@ -210,16 +212,27 @@ std::optional<keys::Change> StateCall::make_change(const keys::StateSnapshot& sn
   return change;
 }
 
-// An erasure has taken effect by now, but may only report success once the key's data has left the store.
-// Even a key without any parts may have rows left, from an earlier erasure that timed out.
+// An erasure has taken effect by now, but may only report success once the key's data has left the members' memory
+// and the store.
 void StateCall::finish_change(Version version, std::int64_t undelivered) {
-  const auto needs_purge = [](const store::PartTables* tables) { return tables->needs_purge; };
-  if (method_ != Method::erase || std::ranges::none_of(context_.declarations->tables, needs_purge))
-    return reply_changed(version, undelivered);
-  erased_ = {version, undelivered};
+  if (method_ != Method::erase) return reply_changed(version, undelivered);
+  erased_ = std::make_shared<Erased>(version, undelivered);
+  context_.control->run(
+      [key = key_](api::Admin& admin, const api::Reply& reply) { admin.erase_turn_details(key, reply); },
+      [this, erased = std::weak_ptr(erased_), &io = context_.io](const api::Response&) {
+        boost::asio::post(io, [this, erased] {
+          if (!erased.expired() && is_active()) purge_rows();
+        });
+      });
+}
+
+// Even a key without any parts may have rows left, from an earlier erasure that timed out.
+void StateCall::purge_rows() {
+  if (std::ranges::none_of(context_.declarations->tables, &store::PartTables::needs_purge))
+    return reply_changed(erased_->version, erased_->undelivered);
   if (!purge_)
     purge_ = std::make_unique<Purge>(context_, [this](const Result<void, api::Problem>& purged) {
-      if (purged) return reply_changed(erased_->first, erased_->second);
+      if (purged) return reply_changed(erased_->version, erased_->undelivered);
       refuse({.code = Code::state_unconfirmed,
               .detail = "the key is erased, but the store has yet to remove some of its rows: " +
                         purged.error().detail,
@@ -230,7 +243,7 @@ void StateCall::finish_change(Version version, std::int64_t undelivered) {
 
 void StateCall::explain_timeout(api::Problem& problem) const {
   if (!erased_) return;
-  problem.detail = "the key is erased, but the store has yet to remove some of its rows";
+  problem.detail = "the key is erased, but some of its data has yet to be removed";
   problem.remedy = repeat_erasure;
 }
 

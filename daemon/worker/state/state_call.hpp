@@ -30,6 +30,10 @@ class StateCall final : public KeyCall {
 
  private:
   enum class Method : std::uint8_t { get, head, put, remove, erase };
+  struct Erased {
+    keys::Version version;
+    std::int64_t undelivered;
+  };
 
   [[nodiscard]] static Result<Method, api::Problem> method_of(const http::RequestHead&);
   void start_row_edit();
@@ -46,6 +50,7 @@ class StateCall final : public KeyCall {
   void reply_changed(keys::Version, std::int64_t undelivered);
   // Call when a change is stored.
   void finish_change(keys::Version, std::int64_t undelivered);
+  void purge_rows();
   void reply_with_result(const keys::StateSnapshot&, keys::Version);
   void reply_with(int status, std::string body, std::string_view type, keys::Version);
   void reply_with_list(std::string_view target);
@@ -61,8 +66,9 @@ class StateCall final : public KeyCall {
   // The value came from a possibly stale cache, because the store is unavailable.
   bool is_unchecked_ = false;
   RowEdit row_edit_;
-  // The result of an erasure that is stored, while its rows are being removed.
-  std::optional<std::pair<keys::Version, std::int64_t>> erased_;
+  // The result of an erasure that is stored, while its data is being removed. It is shared so that a late callback
+  // from the control thread can tell that its call has ended.
+  std::shared_ptr<Erased> erased_;
   std::unique_ptr<Purge> purge_;  // null until an erasure needs it
 };
 

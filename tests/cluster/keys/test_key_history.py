@@ -39,6 +39,12 @@ class HistorySteps(DocumentSteps):
         """A member that answers late counts as silent too."""
         return self.wait(lambda: (seen := call(host, "GET", f"/v1/keys?key={key}").json())["silent"] == list(silent) and seen, f"only {silent} are silent")
 
+    def failures(self, key, *counts):
+        """Returns the key's failed turns, the oldest first, once they have these counts."""
+        seen = self.wait(lambda: [each["count"] for each in (found := activity(self.a, key))["failed_turns"][::-1]] == list(counts) and found,
+                         f"the failures of {key} have the counts {counts}")
+        return self.documented("KeyActivity", seen)["failed_turns"][::-1]
+
     def assert_turns(self, key, fields, *rows):
         self.assertEqual([tuple(turn.get(name) for name in fields.split()) for turn in self.turns(key, len(rows))], list(rows))
 
@@ -64,7 +70,8 @@ class RecentTurns(HistorySteps, SharedMembersWithGateway):
                                delta=datetime.timedelta(minutes=5))
         self.assertGreaterEqual(turn.pop("took_ms"), turn.pop("waited_ms"))
         self.assertEqual(turn, {"kind": "request", "method": "POST", "path": "/pay", "status": 200, "node": "b",
-                                "version": self.version(key), "changed": True, "request_id": "r1"})
+                                "version": self.version(key), "changed": True, "request_id": "r1",
+                                "trigger": {"kind": "client", "name": "127.0.0.1"}})
 
     def test_only_a_turn_that_sets_or_deletes_the_value_has_changed_it(self):
         key = self.key(self.b)

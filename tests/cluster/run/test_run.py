@@ -14,6 +14,7 @@ import sys
 import tempfile
 import threading
 import unittest
+import urllib.request
 
 from support import BINARY, clean_environment, fetch, free_port, route, run, wait_until
 from postgres import Postgres, programs
@@ -124,6 +125,13 @@ class Run(unittest.TestCase):
         b.wait(15)
         c = self.start(ECHO)
         self.assertIn(names[1] + ", an instance of shop", c.log())
+
+    def test_the_printed_addresses_of_the_ui_and_the_ingress_respond(self):
+        port = free_port()
+        self.ready(a := self.start(ECHO, "--listen-ingress", f"0.0.0.0:{port}"))
+        self.assertIn(f"ringside: ingress: http://127.0.0.1:{port}\n", a.log())
+        with urllib.request.urlopen(re.search(r"ringside: web UI: (.*)", a.log())[1], timeout=15) as page:
+            self.assertIn(b"<title>ringside</title>", page.read())
 
     def test_the_port_in_the_command_is_replaced_but_not_a_variable_of_a_script(self):
         a = self.start(["sh", "-c", 'port=mine; echo "got $0 and ${port} with $PORT"; exec "$@"', "--port={port},{port}", *ECHO])

@@ -20,6 +20,20 @@ class RecentTurns(HistorySteps, SharedRooms):
         self.assert_turns(key, "kind path node status",
                           *((f"socket_{event}", f"/rooms/{key}/ws", "a", 200) for event in ("open", "message", "close")))
 
+    def test_the_turns_of_a_socket_name_it_and_its_output(self):
+        client = self.connect(key := self.room(message=respond({"broadcast": True, "text": "echo"}, {"append": "chat", "text": "hello"})))
+        client.echo()
+        turn = self.turns(key, 2)[1]
+        self.assertEqual((turn["trigger"], turn["effects"]),
+                         ({"kind": "socket", "id": client.id}, [{"kind": "append", "name": "chat"}, {"kind": "broadcast"}]))
+
+    def test_a_socket_message_that_the_app_refuses_or_fails_has_its_response(self):
+        for status in (403, 500):
+            client = self.connect(key := self.room(message=respond(status=status, body=b"unknown move")))
+            client.send("move")
+            self.assertEqual([(each["kind"], each["status"], each["response"]) for each in self.failures(key, 1)],
+                             [("socket_message", status, "unknown move")])
+
     def test_a_status_205_of_the_app_does_not_close_a_socket(self):
         """Between members, 205 says that the socket is closed."""
         client = self.connect(self.room(message=respond({"broadcast": True, "text": "echo"}, status=205)))

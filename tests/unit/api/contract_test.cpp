@@ -96,7 +96,7 @@ std::vector<Sample> samples() {
                              {"laptop-2", "127.0.0.1:7603", R"({"dest":"127.0.0.1:7601"})"},
                              {"laptop-3", "127.0.0.1:7605", std::nullopt}});
   const auto activity = [&](const Result<WallTime, std::string>& alarm, const std::string& report) {
-    return api::key_answer(usual, "\xFF", alarm,
+    return api::key_answer(usual, {"\xFF"}, alarm,
                            std::vector<api::MemberReport>{{usual.address, report}, {"127.0.0.1:7603"}});
   };
   const auto busy = activity(test::sample_now(), api::key_report(usual, stats())),
@@ -405,7 +405,8 @@ TEST_CASE("every documented status of the API's own pages is produced by a sampl
     // The owner's worker serves the state of keys, not api::handle: tests/cluster/keys/test_state.py.
     if (is_forwarding(path) || path.starts_with("/v1/state") || path == "/v1/alarms") continue;
     if (path.starts_with("/v1/send/") || path.starts_with("/v1/messages")) continue;  // likewise
-    if (path.starts_with("/v1/stream") || path.starts_with("/v1/pauses") || path == "/v1/queues")
+    if (path.starts_with("/v1/stream") || path.starts_with("/v1/pauses") || path == "/v1/queues" ||
+        path == "/v1/failures")
       continue;                                                                    // likewise
     if (path.starts_with("/v1/items") || path.starts_with("/v1/steps")) continue;  // likewise
     if (path == "/v1/effects") continue;            // likewise: tests/cluster/keys/test_effects.py

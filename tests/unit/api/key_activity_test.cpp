@@ -51,7 +51,7 @@ TEST_CASE("the answer for a key joins what the members report, and names those t
   holder.key_loads.begin()->second.waiting = 1;
   const auto view = test::sample_view();
   const Json key = test::json_of(
-      api::key_answer(view, "k", std::string("no connection"),
+      api::key_answer(view, {"k"}, std::string("no connection"),
                       std::vector<api::MemberReport>{{"127.0.0.1:7601", R"({"holds":false})"},
                                                      {"127.0.0.1:7603", api::key_report(view, holder)},
                                                      {"127.0.0.1:7605"}}));

@@ -16,11 +16,12 @@ using test::run_cli;
 namespace {
 
 const std::vector<std::string> names{
-    "agent",      "run",    "dev",       "members", "lookup",     "ring",     "plan",    "events",
-    "call",       "route",  "status",    "wait",    "drain",      "leave",    "evict",   "join",
-    "partitions", "reload", "log-level", "top",     "simulate",   "keygen",   "keyring", "token",
-    "cert",       "echo",   "validate",  "config",  "completion", "version",  "labels",  "weight",
-    "logs",       "debug",  "bench",     "ask",     "send",       "messages", "inspect", "queues"};
+    "agent",      "run",     "dev",        "members", "lookup",    "ring",      "plan",
+    "events",     "call",    "route",      "status",  "wait",      "drain",     "leave",
+    "evict",      "join",    "partitions", "reload",  "log-level", "top",       "simulate",
+    "keygen",     "keyring", "token",      "cert",    "echo",      "validate",  "config",
+    "completion", "version", "labels",     "weight",  "logs",      "debug",     "bench",
+    "ask",        "send",    "messages",   "inspect", "queues",    "schedules", "failures"};
 
 }  // namespace
 

@@ -40,7 +40,7 @@ TEST_CASE("a busy key displaces the turns of few others") {
   CHECK(kept >= 1980);
 }
 
-TEST_CASE("any number of keys leave at most 3 MiB of turns, and each key finds only its own") {
+TEST_CASE("any number of keys leave at most 5 MiB of turns, and each key finds only its own") {
   obs::RecentTurns turns;
   for (int i = 0; i < 100'000; ++i) turns.add(std::to_string(i), false).result.version = i;
   std::size_t own = 0, foreign = 0;
@@ -48,7 +48,33 @@ TEST_CASE("any number of keys leave at most 3 MiB of turns, and each key finds o
     for (const std::int64_t version : versions_of(turns, std::to_string(i))) ++(version == i ? own : foreign);
   CHECK(foreign == 0);
   CHECK(own == limits::turn_groups * limits::key_turns);
-  CHECK(own * (sizeof(obs::RecentTurn) + sizeof(std::size_t)) <= 3U << 20);
+  CHECK(own * (sizeof(obs::RecentTurn) + sizeof(std::size_t)) <= 5U << 20);
+}
+
+TEST_CASE("any number of failing keys leave a bounded history, which has the newest failures") {
+  obs::RecentTurns turns;
+  for (int i = 0; i < 100'000; ++i) turns.add_failure(std::to_string(i), {.ended = Instant(Millis(i))});
+  std::vector<obs::FailedTurns> found;
+  for (int i = 0; i < 100'000; ++i) turns.collect(std::to_string(i), found);
+  REQUIRE(found.size() == limits::failure_groups * limits::key_failures);
+  CHECK(found.front().last.ended > Instant(Millis(80'000)));
+  CHECK(found.back().last.ended == Instant(Millis(99'999)));
+}
+
+TEST_CASE("links keep any bytes and their order, and those that don't fit are counted") {
+  using namespace std::string_view_literals;
+  obs::TurnLinks links;
+  const std::string long_name(1000, 'n');
+  links.add({"send", "a\0\xFF"sv, "", "id"});
+  for (int i = 0; i < 10; ++i) links.add({.kind = "put", .name = long_name});
+  links.add({"small"});
+  const auto listed = links.listed();
+  REQUIRE(listed.size() == 4);
+  CHECK(listed[0] == obs::TurnLink{"send", "a\0\xFF"sv, "", "id"});
+  CHECK(listed[3].name == long_name.substr(0, limits::turn_link_field_bytes));
+  CHECK(links.omitted() == 8);
+  links.clear();
+  CHECK((links.listed().empty() && links.omitted() == 0));
 }
 
 }  // namespace recent_turns_test

@@ -1,0 +1,207 @@
+"""What a developer learns from a key's turns: why one failed, what triggered it, and which effects it had."""
+import gzip
+import itertools
+import json
+import signal
+
+import pytest
+
+from keyed import state
+from senders import CRASH, Hold, OwnMembers, SharedMembersWithGateway, call, cancel, respond, send, stop_daemon
+from store_case import logged
+from support import free_port, route
+from keys.test_key_history import CONTROLS, MIB, SHOWN, HistorySteps
+from keys.test_slow_keys import activity
+
+pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
+KEPT_BYTES, KEPT_FAILURES = 512, 16
+DETAILS = {"trigger", "effects", "effects_omitted", "response"}
+
+
+def fail(body, status=500, **headers):
+    return respond(status=status, body=body.encode() if isinstance(body, str) else body, **headers)
+
+
+class FailedTurns(HistorySteps, SharedMembersWithGateway):
+    def response_to(self, handler):
+        self.post(key := self.key(self.b, handler))
+        return self.failures(key, 1)[0].get("response")
+
+    def test_a_failure_outlasts_the_successful_turns_of_its_key(self):
+        key = self.key(self.b)
+        self.assertEqual(self.turn(key, fail("out of stock\n")).body, b"out of stock\n")
+        self.assert_turns(key, "failed response", (True, "out of stock"))
+        for _ in range(4 * SHOWN):
+            self.post(key)
+        self.assertNotIn("failed", set().union(*self.turns(key, SHOWN)))
+        self.assertEqual([(each["status"], each["response"]) for each in self.failures(key, 1)], [(500, "out of stock")])
+        self.assertRegex(self.ringside("inspect", key), r"\nfailed turns:\n.*\n.* 500 .* out of stock\n")
+
+    def test_identical_failures_share_an_entry_and_do_not_displace_a_rare_one(self):
+        key = self.key(self.a)
+        self.turn(key, fail("rare"))
+        for _ in range(3 * KEPT_FAILURES):
+            self.turn(key, fail("common"))
+        rare, common = self.failures(key, 1, 3 * KEPT_FAILURES)
+        self.assertEqual((rare["response"], common["response"]), ("rare", "common"))
+        self.assertLess(common["first_at"], common["at"])
+
+    def test_only_the_newest_distinct_failures_are_kept(self):
+        numbers = itertools.count()
+        key = self.key(self.b, lambda _: (500, {}, b"%d" % next(numbers)))
+        for _ in range(4 * KEPT_FAILURES):
+            self.post(key)
+        self.wait(lambda: not self.steps(key), "the last request has ended")
+        self.assertEqual(self.failures(key, *[1] * KEPT_FAILURES)[-1]["response"], str(4 * KEPT_FAILURES - 1))
+
+    def test_a_4xx_for_a_client_is_no_failure(self):
+        self.post(key := self.key(self.b, fail("no such cart", 404)))
+        self.assert_turns(key, "status failed response", (404, None, None))
+        self.failures(key)
+
+    def test_a_long_response_is_truncated_between_characters_and_reaches_the_client_whole(self):
+        body = "\u20ac" * MIB
+        key = self.key(self.b, fail(body))
+        self.assertEqual(self.post(key).body.decode(), body)
+        self.assertEqual(self.failures(key, 1)[0]["response"], "\u20ac" * (KEPT_BYTES // 3))
+
+    def test_a_response_in_chunks_or_in_another_encoding_is_readable(self):
+        self.assertEqual(self.response_to(fail(b"3\r\nno \r\n3\r\ntea\r\n0\r\n\r\n", Transfer_Encoding="chunked")), "no tea")
+        self.assertEqual(self.response_to(fail("gr\u00fcn tea".encode("latin-1"))), "gr\ufffdn tea")
+        self.assertIsNone(self.response_to(fail(gzip.compress(b"no tea"), Content_Encoding="gzip")))
+
+    def test_a_grpc_error_has_its_message(self):
+        self.assertEqual(self.response_to(respond(Content_Type="application/grpc", grpc_status="14", grpc_message="no%20tea")), "no tea")
+
+    def test_an_error_of_ringside_has_its_detail(self):
+        self.assertIn("delay", self.response_to(respond({"send": "other", "path": "/in", "delay": "soon"})))
+        self.assertIn("app", self.response_to(lambda _: CRASH))
+
+    def test_a_late_response_does_not_hide_the_timeout(self):
+        key = self.key(self.a, hold := Hold(self))
+        detail = self.post(key, Ringside_Timeout="1s").json()["detail"]
+        hold.arrived()
+        hold.release()
+        self.assertEqual([(each["error"], each["response"]) for each in self.failures(key, 1)], [("timeout", detail)])
+
+    def test_a_request_that_never_reached_the_app_is_no_failure(self):
+        key = self.key(self.a, hold := Hold(self))
+        self.in_background(self.post, key)
+        hold.arrived()
+        self.assertEqual(self.post(key, Ringside_Timeout="200ms").status // 100, 5)
+        self.assert_turns(key, "failed", (None,))
+        self.failures(key)
+
+    def test_a_failed_alarm_has_its_response(self):
+        results = iter([(404, {}, b"no handler for alarms"), 200])
+        state(self.a, key := self.key(self.b, lambda _: next(results)), "PUT", b"v", Ringside_Alarm="0s")
+        self.assertEqual([(each["kind"], each["trigger"], each["response"]) for each in self.failures(key, 1)],
+                         [("alarm", {"kind": "alarm"}, "no handler for alarms")])
+
+    def test_the_command_prints_no_control_characters(self):
+        self.post(key := self.key(self.b, fail(f"first\n    second {CONTROLS}")))
+        self.failures(key, 1)
+        text = self.ringside("inspect", key)
+        self.assertIn("first second", text)
+        self.assertTrue(text.replace("\n", "").isprintable(), text)
+
+
+class TriggersAndEffects(HistorySteps, SharedMembersWithGateway):
+    def test_a_job_leads_from_the_turn_that_sent_it_to_the_turn_that_handled_it(self):
+        order, account, warehouse = self.key(self.a), self.key(self.b), self.key(self.a)
+        self.apps.handlers[account] = respond({"send": warehouse, "path": "/ship?to=private"})
+        charge, = self.send_from(order, account, b"m", path="/charge")
+        shipped, = self.turns(warehouse, 1)
+        self.assert_turns(order, "effects", ([{"kind": "send", "key": account, "name": "/charge", "id": charge}],))
+        self.assert_turns(account, "trigger effects", ({"kind": "job", "key": order, "id": charge},
+                                                       [{"kind": "send", "key": warehouse, "name": "/ship", "id": shipped["trigger"]["id"]}]))
+        self.assertEqual(shipped["trigger"]["key"], account)
+        self.assertRegex(self.ringside("inspect", account), f"job {order} +send {warehouse} /ship\n")
+
+    def test_a_job_from_outside_a_turn_leads_back_to_its_call(self):
+        job = self.sent(send(self.a, key := self.key(self.b)))
+        by_kind = {turn["kind"]: turn for turn in self.turns(key, 2)}
+        self.assertEqual(by_kind["call"]["effects"], [{"kind": "send", "key": key, "name": "/in", "id": job}])
+        self.assertEqual(by_kind["message"]["trigger"], {"kind": "job", "id": job})
+
+    def test_a_schedule_is_named_at_its_receiver(self):
+        sender, receiver = self.key(self.a), self.key(self.b)
+        schedule, = self.send_from(sender, receiver, b"m", Ringside_Every="100ms")
+        trigger = self.wait(lambda: activity(self.a, receiver)["turns"], "the schedule has run")[0]["trigger"]
+        self.turn(sender, lambda request: cancel(request.host, sender, schedule, **request.chain).status)
+        self.assertEqual(trigger | {"id": trigger["id"][16:]}, {"kind": "schedule", "key": sender, "name": "every 100ms", "id": schedule[16:]})
+        self.assertEqual([(each["kind"], each["id"][16:]) for each in self.turns(sender, 2)[1]["effects"]], [("cancel", schedule[16:])])
+
+    def test_a_call_from_a_handler_is_told_from_a_client(self):
+        called = self.key(self.b)
+        self.turn(self.key(self.a), lambda request: call(request.host, "POST", route(called), **request.chain).status)
+        self.assert_turns(called, "trigger", ({"kind": "handler"},))
+
+    def test_an_alarm_is_an_effect(self):
+        self.turn(key := self.key(self.b), respond(Ringside_Alarm="2099-01-02T03:04:05Z"))
+        self.assert_turns(key, "effects", ([{"kind": "alarm", "name": "2099-01-02T03:04:05.000Z"}],))
+
+    def test_a_failed_turn_has_no_effects(self):
+        self.turn(key := self.key(self.b), lambda request: request.send(key) and 500)
+        self.assert_turns(key, "failed effects", (True, None))
+
+    def test_the_effects_of_a_fan_out_are_counted_and_a_long_key_is_truncated(self):
+        key, long_key = self.key(self.b), "\u20ac" * 200
+        self.turn(key, respond(*({"send": receiver, "path": "/in", "delay": "1h"} for receiver in [long_key, *map(str, range(49))])))
+        turn, = self.turns(key, 1)
+        self.assertEqual(len(turn["effects"]) + turn["effects_omitted"], 50)
+        self.assertEqual([(each["key"], "key_truncated" in each) for each in turn["effects"][:2]], [(long_key[:66], True), ("0", False)])
+
+
+class PersonalData(HistorySteps, OwnMembers):
+    def fail_at_both_members(self):
+        a, b = self.start("ab")
+        key = self.key(b, fail("Evelyn has no address"))
+        self.post(key)
+        call(b, "POST", "/v1/drain")
+        self.wait(lambda: a.owner(key) == b.owner(key) == "a", "a owns the key")
+        self.post(key)
+        self.assertEqual([each["node"] for each in self.failures(key, 1, 1)], ["b", "a"])
+        return key, b
+
+    def details(self, key):
+        seen = activity(self.a, key)
+        return {name for turn in seen["turns"] + seen["failed_turns"] if turn["kind"] != "call" for name in DETAILS & turn.keys()}
+
+    def test_an_erasure_removes_the_details_from_every_member_but_leaves_those_of_other_keys(self):
+        key, _ = self.fail_at_both_members()
+        self.post(other := self.key(self.a, fail("kept")))
+        self.ringside("state", "rm", key, code=4)
+        self.assertEqual(self.details(key), {"trigger", "response"})
+        self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").status, 204)
+        self.assertEqual(self.details(key), set())
+        self.assertEqual(self.failures(other, 1)[0]["response"], "kept")
+        self.assertNotIn("Evelyn", "".join(host.daemon.log() for host in self.cluster.hosts))
+
+    def test_an_erasure_succeeds_without_a_silent_member_and_names_it(self):
+        key, b = self.fail_at_both_members()
+        stop_daemon(b)
+        erased = call(self.a, "POST", f"/v1/state/{key}?erase=true")
+        b.daemon.kill(signal.SIGCONT)
+        self.assertEqual(erased.status, 204)
+        self.wait(lambda: logged(self.a, "erasure_unconfirmed", b.peer), "the silent member is logged")
+
+    def test_the_role_read_sees_that_a_turn_failed_but_no_details(self):
+        app, read, tokens = "a" * 20, "r" * 20, self.folder / "tokens"
+        tokens.write_text(f"app {app}\nread {read}\n")
+        tokens.chmod(0o600)
+        self.a = self.add("a", "--api-token-file", tokens, "--listen-api", f"0.0.0.0:{(everywhere := free_port())}")
+        self.a.start_daemon()
+        self.a.api_port = everywhere  # each caller of a listener on loopback has the role app
+        self.wait(lambda: "app_up" in self.a.daemon.log() and call(self.a, "GET", "/v1/readyz", Ringside_Token=read).status == 204, "a is ready")
+        self.apps.handlers["k"] = fail("Evelyn has no address")
+        call(self.a, "POST", route("k"), Ringside_Token=app)
+
+        def seen_by(token):
+            return self.wait(lambda: (seen := call(self.a, "GET", "/v1/keys/k", Ringside_Token=token).json())["failed_turns"] and seen, "it has failed")
+
+        self.assertEqual((seen_by(app)["details"], "Evelyn" in json.dumps(seen_by(app))), (True, True))
+        limited = seen_by(read)
+        self.assertEqual((limited["details"], limited["turns"][0]["failed"]), (False, True))
+        self.assertEqual(DETAILS & {*limited["turns"][0], *limited["failed_turns"][0]}, set())
+        self.assertEqual(call(self.a, "GET", "/v1/failures", Ringside_Token=read).status, 403)
