@@ -77,6 +77,7 @@ class Director {
       for_features(&FeatureWork::finish);
       if (has_settled) within(idle_time, &Director::leak);
     }
+    check_stored_responses();
     check_isolation(plan_, history_);
     for_features(&FeatureWork::check_before_stop);
     cluster_.stop();
@@ -132,6 +133,25 @@ class Director {
     const std::string key = cluster_.key_with_delivery();
     return key.empty() ? Trouble()
                        : Violation{"not_delivered", key, now(), "an alarm or a message is still stored"};
+  }
+
+  // The app's response is the id of its run, or of the value that it saw. The handlers of features' events differ.
+  void check_stored_responses() {
+    for (const auto& [key, message] : cluster_.stored_messages()) {
+      if (!message->is_dead() || !message->cause.starts_with("status ") || !message->options().event.empty())
+        continue;
+      const std::string response(message->response ? message->response->bytes() : "");
+      const auto has_sent_it = [&, id = to_string(message->id), &cause = message->cause](const Run& run) {
+        return run.message_id == id && cause == "status " + std::to_string(run.status) &&
+               (response == std::to_string(run.id) || response == std::to_string(run.saw));
+      };
+      // A fault can cut off the body after the status has arrived.
+      if (response.empty() && !history_.faults.empty()) continue;
+      if (std::ranges::none_of(history_.runs, has_sent_it))
+        history_.violations.push_back(
+            {"wrong_cause", key, now(),
+             "no attempt of a dead letter has had " + message->cause + " with '" + response + "'"});
+    }
   }
 
   Trouble leak() {

@@ -6,7 +6,7 @@ from urllib.parse import quote
 import pytest
 
 from keyed import WAIT_SECONDS
-from senders import OwnMembers, SharedMembers, call
+from senders import OwnMembers, SharedMembers, call, respond
 from store.backups import Databases, Files
 from store.test_backups import Members
 from support import BINARY, run
@@ -44,6 +44,10 @@ class Items:
 
 
 class Commands(Items, SharedMembers):
+    def test_inspect_names_the_items_that_a_turn_has_changed(self):
+        self.turn(key := self.key(self.b), respond({"put": "a", "text": "private"}, {"delete": "b"}, {"delete_range": {"prefix": "c"}}))
+        self.wait(lambda: "put_item a, delete_item b, delete_items c\n" in self.ringside("inspect", key), "the turn is listed with its effects")
+
     def test_ranges_select_the_same_items_for_list_and_count(self):
         self.add_items(key := self.key() + " /&%ü", "a", "b +&/1", "b +&/2", "b +&/3", "é")
         for flags, names in (([], ["a", "b +&/1", "b +&/2", "b +&/3", "é"]), (["--prefix", "b +&/", "--start", "b +&/2"], ["b +&/2", "b +&/3"]),
