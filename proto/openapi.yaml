@@ -531,7 +531,9 @@ paths:
         - {name: receiver_prefix, in: query, schema: {type: string}}
         - {name: path, in: query, schema: {type: string, example: "/reports/*"}, description: "the path without its query; a trailing * matches anything"}
         - {name: queue, in: query, schema: {type: string}, description: "the message's queue; a trailing * matches anything"}
-        - {name: cause, in: query, schema: {type: string}, description: a substring of the last failure's `cause` or `response`}
+        - {name: cause, in: query, schema: {type: string}, description: a substring of the last failure's cause}
+        - {name: exact_cause, in: query, schema: {type: string}, description: the whole cause of the last failure}
+        - {name: response, in: query, schema: {type: string}, description: a substring of the last failure's response}
         - {name: repeating, in: query, schema: {type: boolean}, description: only schedules}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
         - {name: after, in: query, schema: {type: string}, description: the position from a page's `next` link}
@@ -1137,6 +1139,17 @@ paths:
       parameters:
         - {name: key, in: query, required: true, description: percent-encoded, schema: {type: string}}
       responses: *activity_responses
+    delete:
+      tags: [operation]
+      summary: Erase the details of the recent turns of all keys with a prefix
+      description: >-
+        Every member forgets the triggers, effects and error responses of these keys' turns. Erasing a key does the
+        same for that key, so this call is for keys that have nothing in the store. It needs the role app.
+      parameters:
+        - {name: prefix, in: query, required: true, description: percent-encoded, schema: {type: string, minLength: 1}}
+      responses:
+        "204": {description: Erased at every member that responded}
+        "400": {$ref: "#/components/responses/problem"}
   /v1/ring:
     get:
       tags: [ring]
@@ -2202,7 +2215,7 @@ components:
         kind:
           type: string
           description: >-
-            A trigger is client, handler, job, schedule, alarm or socket. An effect is send, cancel, retry, alarm,
+            A trigger is client, handler, job, schedule, alarm, socket or ringside. An effect is send, cancel, retry, alarm,
             cancel_alarm, put_item, delete_item, delete_items, create_stream, append, close_stream, delete_stream,
             send_to_socket, broadcast or disconnect. More kinds may be added
         key: {type: string, description: "the key that sent the message, or that it was sent to"}
@@ -2643,7 +2656,7 @@ components:
               failing: {type: integer, minimum: 0}
               dead: {type: integer, minimum: 0}
               example: {$ref: "#/components/schemas/Message"}
-              messages: {type: string, description: a link to the list of this queue's messages that match this cause}
+              messages: {type: string, description: a link to the list of these messages}
         incomplete: {type: boolean, description: there are more groups than `limit`}
     Pauses:
       type: object

@@ -16,6 +16,7 @@
 #include "daemon/base/time.hpp"
 #include "daemon/config/config.hpp"
 #include "daemon/obs/log.hpp"
+#include "daemon/obs/turn_details.hpp"
 
 namespace ringside::api {
 
@@ -95,8 +96,8 @@ class Admin {
   virtual void inspect_key(const std::string& key, bool with_details, Reply) = 0;
   virtual void find_past_owner(const std::string& key, WallTime at, Reply) = 0;
   virtual void change_keyring(const KeyringCommand&, Reply) = 0;
-  // Removes the details of a key's recent turns from all members that respond. Part of erasing the key.
-  virtual void erase_turn_details(const std::string& key, Reply) = 0;
+  // Removes the details of these keys' recent turns from all members that respond. Part of erasing a key.
+  virtual void erase_turn_details(const obs::ErasedKeys&, Reply) = 0;
 
   [[nodiscard]] virtual Response change_self(const SelfPatch&) = 0;
   [[nodiscard]] virtual Response register_app(const AppOverrides&) = 0;

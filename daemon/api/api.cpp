@@ -158,7 +158,7 @@ constexpr Route routes[] = {
     {.path = "/v1/owners/", .get = owners_page},
     {.path = "/v1/owners", .get = owners_page},
     {.path = "/v1/keys/", .get = key_page},
-    {.path = "/v1/keys", .get = key_page},
+    {.path = "/v1/keys", .get = key_page, .erase = erase_turn_details, .to_write = Role::app},
     {.path = "/v1/ring", .get = ring_page, .polled = true},
     {.path = "/v1/ring/ranges", .get = ranges_page, .polled = true},
     {.path = "/v1/ring/plan", .post = plan_page, .to_write = Role::read},  // this POST changes nothing

@@ -143,18 +143,23 @@ Json turns_json(const View& view, const KeyInquiry& inquiry) {
 // Returns the most recent failures, newest first. Each worker has counted its own, so one member may have several
 // entries for the same failure, which are merged here.
 Json newest_failures(std::vector<Json> failures) {
-  constexpr std::array signature{"node", "kind", "method", "path", "status", "error", "response"};
   sort_newest_first(failures);
   Json newest = Json::array();
   for (Json& failure : failures) {
-    const auto same = std::ranges::find_if(newest, [&](const Json& each) {
+    const auto agrees_in = [&failure](const Json& other, std::initializer_list<const char*> names) {
       return std::ranges::all_of(
-          signature, [&](const char* name) { return field_of(each, name) == field_of(failure, name); });
-    });
+          names, [&](const char* name) { return field_of(other, name) == field_of(failure, name); });
+    };
+    const auto is_variant = [&](const Json& each) {
+      return agrees_in(each, {"kind", "method", "path", "status", "error"});
+    };
+    const auto same = std::ranges::find_if(
+        newest, [&](const Json& each) { return is_variant(each) && agrees_in(each, {"node", "response"}); });
     if (same != newest.end()) {
       (*same)["count"] = count_at(*same, "count") + count_at(failure, "count");
       (*same)["first_at"] = std::min(text_at(*same, "first_at"), text_at(failure, "first_at"));
-    } else if (newest.size() < limits::key_failures) {
+    } else if (newest.size() < limits::key_failures &&
+               std::cmp_less(std::ranges::count_if(newest, is_variant), limits::failure_variants)) {
       newest.push_back(std::move(failure));
     }
   }
@@ -208,7 +213,8 @@ Json slowest_keys_of(const std::vector<Json>& reports) {
 std::string to_json(const KeyReportRequest& question) {
   return dump({{"key", http::percent_encode(question.key)},
                {"at", rfc3339(question.at)},
-               {"details", question.has_details}});
+               {"details", question.has_details},
+               {"prefix", question.is_prefix}});
 }
 
 std::optional<KeyReportRequest> read_key_report_request(std::string_view text) {
@@ -216,7 +222,8 @@ std::optional<KeyReportRequest> read_key_report_request(std::string_view text) {
   auto key = http::percent_decode(text_at(json, "key"));
   const auto at = parse_rfc3339(text_at(json, "at"));
   if (!key || key->empty() || key->size() > limits::key_bytes || !at) return std::nullopt;
-  return KeyReportRequest{std::move(*key), *at, field_of(json, "details") == true};
+  return KeyReportRequest{std::move(*key), *at, field_of(json, "details") == true,
+                          field_of(json, "prefix") == true};
 }
 
 std::string key_report(const View& view, const Stats& stats) {

@@ -254,6 +254,14 @@ Response key_page(const Call& call) {
   return admin_command(&Admin::inspect_key, *key, call.request.role >= Role::app);
 }
 
+Response erase_turn_details(const Call& call) {
+  if (const auto refusal = refuse_other_parameters(call.query, {"prefix"})) return render(*refusal);
+  const std::string_view prefix = call.query.get("prefix").value_or("");
+  if (key_validation_error(prefix))
+    return problem(Code::bad_request, "give the keys' prefix, as in DELETE /v1/keys?prefix=user:17:");
+  return admin_command(&Admin::erase_turn_details, obs::ErasedKeys{std::string(prefix), true});
+}
+
 Response lookup_many(const Call& call) {
   const View& view = call.context.view;
   if (call.request.body.size() > limits::api_body_bytes)

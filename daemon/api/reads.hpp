@@ -23,10 +23,11 @@ struct Call {
   std::string_view rest;
 };
 
-Response lookup_page(const Call&);  // GET /v1/lookup/{key}, or ?key=
-Response lookup_many(const Call&);  // POST /v1/lookup
-Response owners_page(const Call&);  // GET /v1/owners/{key}, or ?key=
-Response key_page(const Call&);     // GET /v1/keys/{key}, or ?key=
+Response lookup_page(const Call&);         // GET /v1/lookup/{key}, or ?key=
+Response lookup_many(const Call&);         // POST /v1/lookup
+Response owners_page(const Call&);         // GET /v1/owners/{key}, or ?key=
+Response key_page(const Call&);            // GET /v1/keys/{key}, or ?key=
+Response erase_turn_details(const Call&);  // DELETE /v1/keys?prefix=
 Response ring_page(const Call&);
 Response ranges_page(const Call&);
 Response plan_page(const Call&);

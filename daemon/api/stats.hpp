@@ -60,6 +60,7 @@ struct KeyReportRequest {
   std::string key;
   WallTime at{};             // only for past_owner_endpoint (ring_history.hpp)
   bool has_details = false;  // only for key_endpoint, as in KeyInquiry
+  bool is_prefix = false;    // only for erased_key_endpoint, as in obs::ErasedKeys
 };
 [[nodiscard]] std::string to_json(const KeyReportRequest&);
 [[nodiscard]] std::optional<KeyReportRequest> read_key_report_request(std::string_view json);

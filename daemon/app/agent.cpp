@@ -290,8 +290,8 @@ class Agent final : public Daemon, public control::Workers, public worker::Contr
     sum->inquiry = std::move(inquiry);
     add_stats_of(0, std::move(sum), std::move(answer));
   }
-  void erase_turn_details(const std::string& key, std::function<void()> done) override {
-    for (auto& worker : workers_) worker->erase_turn_details(key);
+  void erase_turn_details(const obs::ErasedKeys& keys, std::function<void()> done) override {
+    for (auto& worker : workers_) worker->erase_turn_details(keys);
     after_all_workers(0, std::move(done));
   }
   void read_alarm(const std::string& key, std::function<void(control::Alarm)> answer) override {

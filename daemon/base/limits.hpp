@@ -320,9 +320,10 @@ inline constexpr std::size_t slow_keys_shown = 20;
 inline constexpr auto long_wait = 1s;  // a request that waits this long deserves a warning
 // Recent turns kept for a key: this many reads, and this many other turns.
 inline constexpr std::size_t key_turns = 32;
-// Hash buckets of recent turns per worker. Each holds key_turns entries, for at most 5 MiB in total, plus their details.
+// Hash buckets of recent turns per worker. Each holds key_turns entries, for at most 6 MiB in total, plus their details.
 inline constexpr std::size_t turn_groups = 512;
 inline constexpr std::size_t key_failures = 16;     // distinct failed turns kept for a key
+inline constexpr std::size_t failure_variants = 4;  // most of them that differ only in their responses
 inline constexpr std::size_t failure_groups = 256;  // hash buckets per worker, each with key_failures entries
 inline constexpr std::size_t turn_links_bytes = 768;       // memory for a turn's trigger, and for its effects
 inline constexpr std::size_t turn_link_field_bytes = 200;  // a longer key or name in them is truncated

@@ -269,7 +269,8 @@ that receives it. A PATH or QUEUE can end in * to match a prefix.
       --receiver KEY          only messages addressed to this key
       --path PATH             only messages addressed to this path
       --queue QUEUE           only messages in this queue
-      --cause TEXT            only messages whose last error or error response contains this text
+      --cause TEXT            only messages whose last error contains this text
+      --response TEXT         only messages whose last error response from the app contains this text
       --show ID               print the key's message with this ID or name, including its body
       --cancel ID             cancel a message, aborting any delivery in progress
       --retry ID              run a waiting, failing or dead-lettered message now; a schedule gets an extra run

@@ -22,7 +22,7 @@ namespace ringside::cli {
 namespace {
 
 constexpr std::array message_filters{"--failing", "--state", "--prefix", "--receiver",
-                                     "--path",    "--queue", "--cause"};
+                                     "--path",    "--queue", "--cause",  "--response"};
 constexpr std::size_t ids_per_call = 100;            // the most that the API accepts
 constexpr std::size_t outboxes_at_once = 16;         // concurrent changes to outboxes can share a commit
 constexpr std::chrono::seconds outbox_max_wait{60};  // how long to wait for room in a full outbox

@@ -134,6 +134,8 @@ void remove_by_prefix(const Context& cli, const std::string& prefix) {
   };
   add(keys_to_remove(cli));
   if (cli.has("--all")) add(keys_with_stored_responses);  // stored responses outlive a key's value
+  // A key whose turns have all failed isn't in the store, but the members remember its error responses.
+  if (cli.has("--all")) ask_owner(cli, {"/v1/keys?prefix=" + http::percent_encode(prefix), "DELETE"});
   if (found.empty() && cli.has("--all")) warn_of_incoming(cli, incoming);
   if (found.empty() && !had_incoming)
     throw Stop(not_found,

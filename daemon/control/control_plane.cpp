@@ -217,6 +217,8 @@ void ControlPlane::on_notice(const swim::Notice& notice) {
     handover_driver_.on_refuted();
     publish_soon();
     if (refuted->was_alive) check_own_address();
+    // Nobody has told this member about the keys that were erased while it counted as dead.
+    if (refuted->was_faulty) workers_.erase_turn_details({.text = "", .is_prefix = true}, [] {});
   }
   if (const auto* check = std::get_if<swim::ReachabilityChecked>(&notice))  // posted to avoid a nested step()
     post([this, reachable = check->reachable] { address_keeper->on_reachability_checked(reachable); });

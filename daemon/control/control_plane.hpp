@@ -26,6 +26,7 @@
 #include "daemon/control/membership/store_seeds.hpp"
 #include "daemon/control/pin_directory.hpp"
 #include "daemon/control/ringpop/ringpop_tools.hpp"
+#include "daemon/obs/log_throttle.hpp"
 #include "daemon/ownership/handover.hpp"
 
 namespace ringside::keys {
@@ -68,8 +69,8 @@ class Workers {
   virtual void gather_stats(std::function<void(std::shared_ptr<const api::Stats>)>) = 0;
   // Like gather_stats(), but for a single key, and including its open requests.
   virtual void inquire(api::KeyInquiry, std::function<void(std::shared_ptr<const api::Stats>)>) = 0;
-  // Removes the details of the key's recent turns from all workers. Calls back on any thread.
-  virtual void erase_turn_details(const std::string& key, std::function<void()> done) = 0;
+  // Removes the details of these keys' recent turns from all workers. Calls back on any thread.
+  virtual void erase_turn_details(const obs::ErasedKeys&, std::function<void()> done) = 0;
   // Reads the time of the key's alarm from the store. Calls back on any thread.
   virtual void read_alarm(const std::string& key, std::function<void(Alarm)>) = 0;
   [[nodiscard]] virtual keys::KeyService& key_service() = 0;   // knows the pinned keys and the loads
@@ -255,7 +256,7 @@ class ControlPlane final : api::Admin, ControlState {
 
   // --- control_plane_keys.cpp: queries about a single key
   void inspect_key(const std::string& key, bool with_details, api::Reply) override;
-  void erase_turn_details(const std::string& key, api::Reply) override;
+  void erase_turn_details(const obs::ErasedKeys&, api::Reply) override;
   void report_key(const api::KeyReportRequest&, std::function<void(std::string)> done);
   void find_past_owner(const std::string& key, WallTime at, api::Reply) override;
   void receive_key_question(const net::IncomingCall&);
@@ -300,6 +301,7 @@ class ControlPlane final : api::Admin, ControlState {
   net::Timer address_timer_{timers, [this] { recheck_own_address(); }};
   net::Timer last_turns_timer_{timers, [this] { on_app(); }};
   net::Timer drain_timer_{timers, [this] { advance_drain(); }};
+  obs::LogThrottle erasure_log_throttle_;
 };
 
 }  // namespace ringside::control

@@ -183,7 +183,8 @@ void ChangeCall::send_end(const http::Trailers&) {
        .turn = scope_.transaction_id,
        .call = call_id(),
        .takes_turn = true,
-       .callers = call.metadata.callers});
+       .callers = call.metadata.callers,
+       .effects = scope_.effects});
 }
 
 std::optional<keys::Change> ChangeCall::make_change(const keys::StateSnapshot& snapshot) {

@@ -39,9 +39,12 @@ std::string_view MessageCall::outbox_key() const {
 }
 
 MessageEdit::Scope MessageCall::edit_scope() const {
-  return {outbox_key(), scope_.transaction_id, call_id(),
+  return {outbox_key(),
+          scope_.transaction_id,
+          call_id(),
           scope_.transaction_id != 0 && scope_.of == keys::Transaction::Of::delivery,
-          request().metadata.callers};
+          request().metadata.callers,
+          scope_.effects};
 }
 
 void MessageCall::start(const worker::IncomingRequest& call, bool end) {
@@ -93,9 +96,6 @@ void MessageCall::cancel_or_retry() {
 void MessageCall::on_edit_end(const MessageEdit::End& end) {
   if (!end) return refuse(end.error());
   if (!is_send()) return reply_text(scope_.transaction_id != 0 ? 202 : 204);
-  const std::string_view target = target_after_key(request().http().target),
-                         path = target.substr(0, target.find('?'));
-  scope_.effects->add({"send", request().key, path.empty() ? "/" : path, to_string(*end)});
   if (worker::is_grpc(request().http().fields) && request().http().takes_trailers) {
     http::ResponseHead head;
     head.status = 200;

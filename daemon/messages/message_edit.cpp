@@ -272,7 +272,7 @@ void MessageEdit::send(const Scope& scope, Message message, keys::ValuePtr body,
       scope.key, worker::RowEdit::Kind::change,
       [this, repeat](const keys::StateSnapshot& snapshot) { return change_for_send(snapshot, repeat); },
       [this](const worker::RowEdit::End& end) { report_result(end); },
-      {.rereads = false, .repeat = repeat, .turn = scope.turn, .call = scope.call});
+      {.rereads = false, .repeat = repeat, .turn = scope.turn, .call = scope.call, .effects = scope.effects});
 }
 
 // For an Idempotency-Key, the stored response consists of a digest and the id of the original message. The
@@ -492,7 +492,7 @@ void MessageEdit::start_cancel_or_retry(std::optional<DeadMessages> dead) {
         needs_staged_jobs_&& scope_.turn != 0 ? restart_timer_.after(limits::staged_jobs_retry)
                                               : inspect_row();
       },
-      {.turn = scope_.turn, .call = scope_.call});
+      {.turn = scope_.turn, .call = scope_.call, .effects = scope_.effects});
 }
 
 std::optional<keys::Change> MessageEdit::change_for_cancel_or_retry(const keys::StateSnapshot& snapshot,

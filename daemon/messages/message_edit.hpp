@@ -38,12 +38,13 @@ void inherit_trace_context(MessageOptions&, const http::RequestHead&);
 
 class MessageEdit {
  public:
-  struct Scope {                 // the views must be valid until the edit ends
-    std::string_view key{};      // the key of the outbox
-    std::uint64_t turn = 0;      // the transaction id of the turn to join; 0: none
-    keys::OwnCallId call{};      // identifies the call, so that a retry is recognised
-    bool has_reserve = false;    // the turn is a delivery, which may use limits::outbox_reserve_factor
-    std::string_view callers{};  // the call's Ringside-Call-Chain
+  struct Scope {                        // the views must be valid until the edit ends
+    std::string_view key{};             // the key of the outbox
+    std::uint64_t turn = 0;             // the transaction id of the turn to join; 0: none
+    keys::OwnCallId call{};             // identifies the call, so that a retry is recognised
+    bool has_reserve = false;           // the turn is a delivery, which may use limits::outbox_reserve_factor
+    std::string_view callers{};         // the call's Ringside-Call-Chain
+    obs::TurnLinks* effects = nullptr;  // as in RowEdit::Options
   };
   enum class Verb : bool { cancel, retry };
   using End = Result<keys::RepeatId, api::Problem>;  // after send(): the id of the message

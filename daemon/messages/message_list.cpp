@@ -25,7 +25,8 @@ store::Answer<std::vector<MessagePtr>> read_pending_messages(store::Store& store
 // When a single key is listed, the first page begins with that key's alarm.
 store::Answer<MessagePage> read_messages(store::Store& store, const MessageScan& scan, int most) {
   auto page = list_messages(store, scan, most);
-  if (!page || scan.key.empty() || scan.after_number != 0 || scan.only_failed) return page;
+  if (!page || scan.key.empty() || scan.after_number != 0 || scan.only_failed || scan.only_repeating)
+    return page;
   const auto pending = read_pending_messages(store, scan.key);
   if (!pending) return pending.error();
   if (!pending->empty() && pending->front()->is_alarm() && scan.has(*pending->front()))

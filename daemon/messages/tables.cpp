@@ -53,6 +53,7 @@ const store::TableSchema message_table({
     .primary_key = {"key", "slice", "number"},
     .indexes = {{"ringside_messages_id", "(id)"},
                 {"ringside_messages_failing", "(key, slice, number, due, failures) WHERE failures > 0"},
+                {"ringside_messages_repeating", "(key, slice, number) WHERE every <> 0"},
                 {"ringside_messages_valid", "(valid_from) WHERE valid_from > 0"},
                 {"ringside_messages_list", "(key, slice, list, place, number) WHERE list > 0"},
                 {"ringside_messages_sequence", "(key, slice, sequence, place) WHERE sequence > 0"}},
@@ -147,7 +148,7 @@ Message parse_message_row(const store::ResultRow& row) {
                   .queue_check = flags.find('c') != flags.npos   ? QueueCheck::clear
                                  : flags.find('b') != flags.npos ? QueueCheck::blocked
                                                                  : QueueCheck::needed,
-                  .every = Millis(row.number(8)),
+                  .every = Millis(std::max<std::int64_t>(0, row.number(8))),
                   .due = row.time(7),
                   .failures = row.number(9),
                   .failing_since = row.time(10),
@@ -191,10 +192,9 @@ std::int64_t sequence_of(const Message& message) {
   return std::int64_t{1} + ring::fingerprint32(message.receiver);
 }
 
-// It is positive for every schedule, so that the column's partial index also finds those among a large backlog.
-std::int64_t valid_from_column(const Message& message) {
-  if (message.is_dead()) return 0;
-  return std::max<std::int64_t>(store::millis(message.valid_from), message.repeats() ? 1 : 0);
+// It is -1 for a cron schedule, so that one partial index finds all schedules among a large backlog.
+std::int64_t every_column(const Message& message) {
+  return message.options().cron.empty() ? message.every.count() : -1;
 }
 
 // `list` is the one that the message is spilled to, if any.
@@ -202,13 +202,14 @@ void insert_message(const Message& message, store::PartRows& rows, const SpillLi
   const std::int64_t sequence =
       list != nullptr && list->kind == SpillList::Kind::queue ? sequence_of(message) : 0;
   const auto text = [&rows](std::string_view raw) { return rows.keep(store::key_text(raw)); };
-  rows.insert(message_table,
-              {message.number + (list != nullptr ? spilled_number_offset : 0),
-               rows.keep(to_string(message.id)), text(message.name), text(message.receiver),
-               store::Bytes{rows.keep(request_column(message))}, store::millis(message.due),
-               message.every.count(), message.failures, store::millis(message.failing_since),
-               text(message.cause), text(message.queue), valid_from_column(message),
-               list != nullptr ? list->id : 0, list != nullptr ? list->place_of(message) : 0, sequence});
+  rows.insert(
+      message_table,
+      {message.number + (list != nullptr ? spilled_number_offset : 0), rows.keep(to_string(message.id)),
+       text(message.name), text(message.receiver), store::Bytes{rows.keep(request_column(message))},
+       store::millis(message.due), every_column(message), message.failures,
+       store::millis(message.failing_since), text(message.cause), text(message.queue),
+       store::millis(message.is_dead() ? WallTime{} : message.valid_from), list != nullptr ? list->id : 0,
+       list != nullptr ? list->place_of(message) : 0, sequence});
 }
 
 const SpillList* list_with_id(const OutboxPtr& outbox, std::int64_t id) {
@@ -443,7 +444,7 @@ store::Answer<std::vector<ListedRow>> read_listed_rows(store::Sql& db, const Mes
   const auto select = [&](const std::string& is_live) {
     return "SELECT " + listed_columns + ", CAST(CASE WHEN list = 0 OR " + is_live +
            " THEN 1 ELSE 0 END AS bigint) FROM ringside_messages AS listed WHERE " +
-           (scan.only_failed ? "failures > 0 AND " : "") + (scan.only_repeating ? "valid_from > 0 AND " : "");
+           (scan.only_failed ? "failures > 0 AND " : "") + (scan.only_repeating ? "every <> 0 AND " : "");
   };
   std::vector<ListedRow> rows;
   const auto add = [&](const store::ResultRow& row) {

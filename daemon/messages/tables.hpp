@@ -28,9 +28,8 @@ struct MessageScan {
   std::string prefix{};
   std::string after{};  // the page starts after message `after_number` of this key
   std::int64_t after_number = 0;
-  bool only_failed = false;  // only failing and dead-lettered messages; uses an index
-  bool only_repeating =
-      false;  // skips most messages that aren't schedules, using an index. `has` must reject the rest
+  bool only_failed = false;     // only failing and dead-lettered messages; uses an index
+  bool only_repeating = false;  // only schedules; uses an index
   // Only messages that pass this filter are listed.
   std::function<bool(const Message&)> has = [](const Message&) { return true; };
 };

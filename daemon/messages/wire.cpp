@@ -60,15 +60,15 @@ api::Json message_json(const KeyedMessage& keyed, const MessageStates& states) {
 }  // namespace
 
 Result<MessageQuery, api::Problem> read_message_query(const api::Query& query, int most) {
-  const std::vector<std::string_view> known{"limit",  "failing",  "state",           "key",
-                                            "prefix", "receiver", "receiver_prefix", "path",
-                                            "cause",  "after",    "queue",           "repeating"};
+  const std::vector<std::string_view> known{"limit",    "failing",         "state",       "key",     "prefix",
+                                            "receiver", "receiver_prefix", "path",        "cause",   "after",
+                                            "queue",    "repeating",       "exact_cause", "response"};
   if (auto problem = api::refuse_other_parameters(query, known, {"failing", "repeating"}))
     return std::move(*problem);
   const auto text = [&query](std::string_view name) { return std::string(query.get(name).value_or("")); };
   const std::string state = text("state"), receiver = text("receiver"),
                     receiver_prefix = text("receiver_prefix"), path = text("path"), cause = text("cause"),
-                    queue = text("queue");
+                    queue = text("queue"), exact_cause = text("exact_cause"), response = text("response");
   if (!state.empty() && std::ranges::count(message_states, state) == 0)
     return api::Problem{api::Code::bad_request,
                         "state must be one of " + joined(message_states, ", ") + ", not " + quote(state)};
@@ -82,20 +82,21 @@ Result<MessageQuery, api::Problem> read_message_query(const api::Query& query, i
     return api::Problem{api::Code::bad_request,
                         "after must be a number and a key, as in a page's `next` link"};
 
-  const bool only_repeating = query.flag("repeating");
   const auto matches_filters = [=](const Message& message) {
     return (state.empty() || (state == "dead") == message.is_dead()) &&
            (receiver.empty() || message.receiver == receiver) &&
            message.receiver.starts_with(receiver_prefix) &&
            (queue.empty() || matches_path(queue, message.queue)) &&
-           (path.empty() || matches_path(path, message.path())) && (!only_repeating || message.repeats()) &&
-           (message.cause.contains(cause) || (message.response && message.response->bytes().contains(cause)));
+           (path.empty() || matches_path(path, message.path())) && message.cause.contains(cause) &&
+           (exact_cause.empty() || message.cause == exact_cause) &&
+           (response.empty() || (message.response && message.response->bytes().contains(response)));
   };
-  const bool only_failed = query.flag("failing") || state == "failing" || state == "dead" || !cause.empty();
+  const bool only_failed = query.flag("failing") || state == "failing" || state == "dead" || !cause.empty() ||
+                           !exact_cause.empty() || !response.empty();
   // When one key is listed, the default page is large enough for all of its messages, not counting dead
   // letters.
-  MessageQuery parsed{{text("key"), text("prefix"), std::string(after), *number, only_failed, only_repeating,
-                       matches_filters},
+  MessageQuery parsed{{text("key"), text("prefix"), std::string(after), *number, only_failed,
+                       query.flag("repeating"), matches_filters},
                       query.get("key") && !query.get("limit") ? limits::state_list_rows : most,
                       state};
   for (const auto& [name, value] : query.parts())
@@ -170,7 +171,7 @@ std::string render_failure_groups(std::span<const FailureGroup> groups, int most
         {"queue", group.queue}, {"cause", group.cause}, {"failing", group.failing}, {"dead", group.dead}};
     if (group.example) json["example"] = message_json(*group.example, states);
     json["messages"] = std::string(messages_path) + "?queue=" + http::percent_encode(group.queue) +
-                       "&cause=" + http::percent_encode(group.cause) + "&after=0-" +
+                       "&exact_cause=" + http::percent_encode(group.cause) + "&after=0-" +
                        http::percent_encode(group.first_key);
     listed.push_back(std::move(json));
   }

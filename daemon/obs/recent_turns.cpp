@@ -7,34 +7,34 @@
 namespace ringside::obs {
 namespace {
 
-// The turn's request and its error, without anything that differs from one attempt to the next.
-auto failure_signature(const RecentTurn& turn) {
-  return std::tuple(turn.kind, turn.method.view(), turn.path.view(), turn.result.status, turn.result.error,
-                    std::string_view(turn.details.response));
-}
-
-// An assignment could keep the old text in the strings' buffers.
-void release_details(RecentTurn& turn) {
-  const TurnDetails released = std::exchange(turn.details, {});
+// What failed and with which status, without the response.
+auto kind_of_failure(const RecentTurn& turn) {
+  return std::tuple(turn.kind, turn.method.view(), turn.path.view(), turn.result.status, turn.result.error);
 }
 
 }  // namespace
 
+// Responses that contain a timestamp or an id never repeat, so each kind of failure may only have a few variants.
 void RecentTurns::add_failure(std::string_view key, const RecentTurn& turn) {
   const std::size_t hash = hash_of(key);
-  std::vector<FailureEntry>& group = failure_groups_[hash % limits::failure_groups];
+  std::vector<FailureEntry>& group = failure_groups_[hash % limits::failure_groups];  // oldest first
+  const auto is_variant = [&](const FailureEntry& each) {
+    return each.hash == hash && kind_of_failure(each.turns.last) == kind_of_failure(turn);
+  };
   const auto same = std::ranges::find_if(group, [&](const FailureEntry& each) {
-    return each.hash == hash && failure_signature(each.turns.last) == failure_signature(turn);
+    return is_variant(each) && each.turns.last.details.response == turn.details.response;
   });
+  FailedTurns added{turn, turn.ended};
   if (same != group.end()) {
-    same->turns.last = turn;
-    ++same->turns.count;
-    return;
+    added.first_ended = same->turns.first_ended;
+    added.count += same->turns.count;
+    group.erase(same);
+  } else if (std::cmp_equal(std::ranges::count_if(group, is_variant), limits::failure_variants)) {
+    group.erase(std::ranges::find_if(group, is_variant));
+  } else if (group.size() == limits::key_failures) {
+    group.erase(group.begin());
   }
-  if (group.size() == limits::key_failures)
-    group.erase(
-        std::ranges::min_element(group, {}, [](const FailureEntry& each) { return each.turns.last.ended; }));
-  group.push_back({hash, {turn, turn.ended}});
+  group.push_back({hash, std::move(added)});
 }
 
 void RecentTurns::collect(std::string_view key, std::vector<RecentTurn>& out) const {
@@ -51,14 +51,18 @@ void RecentTurns::collect(std::string_view key, std::vector<FailedTurns>& out) c
     if (each.hash == hash) out.push_back(each.turns);
 }
 
-void RecentTurns::erase_details(std::string_view key) {
-  const std::size_t hash = hash_of(key);
-  for (const bool is_read : {false, true})
-    if (const std::unique_ptr<Group>& group = groups_[index_of(hash, is_read)])
-      for (Entry& each : group->entries)
-        if (each.hash == hash) release_details(each.turn);
-  for (FailureEntry& each : failure_groups_[hash % limits::failure_groups])
-    if (each.hash == hash) release_details(each.turns.last);
+void RecentTurns::erase_details(const ErasedKeys& keys) {
+  const auto erase = [&](RecentTurn& turn) {
+    // An assignment could keep the old text in the strings' buffers.
+    if (keys.has(turn.details.key)) std::ignore = std::exchange(turn.details, {});
+  };
+  const std::size_t hash = hash_of(keys.text);
+  for (std::size_t i = 0; i < groups_.size(); ++i)
+    if (groups_[i] && (keys.is_prefix || i == index_of(hash, false) || i == index_of(hash, true)))
+      for (Entry& each : groups_[i]->entries) erase(each.turn);
+  for (std::size_t i = 0; i < failure_groups_.size(); ++i)
+    if (keys.is_prefix || i == hash % limits::failure_groups)
+      for (FailureEntry& each : failure_groups_[i]) erase(each.turns.last);
 }
 
 }  // namespace ringside::obs

@@ -99,8 +99,8 @@ class RecentTurns {
   void collect(std::string_view key, std::vector<RecentTurn>& out) const;
   void collect(std::string_view key, std::vector<FailedTurns>& out) const;
 
-  // Removes the TurnDetails from all entries of the key.
-  void erase_details(std::string_view key);
+  // Removes the TurnDetails from all entries of these keys.
+  void erase_details(const ErasedKeys&);
 
  private:
   struct Entry {

@@ -76,9 +76,22 @@ class TurnLinks {
 };
 
 struct TurnDetails {
+  std::string key{};       // truncated to limits::turn_link_field_bytes, and only kept for ErasedKeys
   TurnLinks trigger{};     // exactly one link, or none after an erasure
   TurnLinks effects{};     // what the turn committed, apart from the key's value
   std::string response{};  // if the turn failed: the start of the error response
+};
+
+// The keys whose details are to be removed.
+struct ErasedKeys {
+  std::string text;  // one key, or their prefix
+  bool is_prefix = false;
+
+  // Compares only as much as TurnDetails::key has room for, so in doubt it erases too much.
+  [[nodiscard]] bool has(std::string_view key) const {
+    const auto wanted = std::string_view(text).substr(0, limits::turn_link_field_bytes);
+    return key.substr(0, is_prefix ? wanted.size() : limits::turn_link_field_bytes) == wanted;
+  }
 };
 
 }  // namespace ringside::obs

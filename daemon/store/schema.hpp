@@ -17,7 +17,7 @@ namespace ringside::store {
 // The version of the table layout, which each store records in ringside_store. There is one number for
 // ordinary tables and one for tables that Citus distributes, and any change to the tables needs new values
 // for both. A store with any other number is refused (decisions/0100).
-inline constexpr int plain_format = 21;  // raise it by two
+inline constexpr int plain_format = 23;  // raise it by two
 // Each primary key also includes the slice (the key's hash range), by which Citus distributes the rows.
 inline constexpr int distributed_format = plain_format + 1;
 

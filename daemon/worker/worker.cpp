@@ -421,10 +421,9 @@ void Worker::add_stats(std::shared_ptr<api::Stats> sum, std::function<void()> ne
   });
 }
 
-void Worker::erase_turn_details(std::string key) {
-  boost::asio::post(state_->context.io, [state = state_.get(), key = std::move(key)] {
-    state->load.recent_turns.erase_details(key);
-  });
+void Worker::erase_turn_details(obs::ErasedKeys keys) {
+  boost::asio::post(state_->context.io,
+                    [state = state_.get(), keys = std::move(keys)] { state->load.erase_turn_details(keys); });
 }
 
 void Worker::after_pending_work(std::function<void()> next) {

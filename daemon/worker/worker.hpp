@@ -92,7 +92,7 @@ class Worker {
   void serve_proxied(net::ProxiedRequest);
   // Calls `next` on this worker's thread, after it has processed everything that was posted earlier.
   void after_pending_work(std::function<void()> next);
-  void erase_turn_details(std::string key);  // asynchronous; after_pending_work() waits for it
+  void erase_turn_details(obs::ErasedKeys);  // asynchronous; after_pending_work() waits for it
   // Adds this worker's statistics to the running total, then calls `next` on this worker's thread.
   void add_stats(std::shared_ptr<api::Stats>, std::function<void()> next);
   // Stops accepting, lets in-flight requests finish, then calls `done` on this worker's thread.

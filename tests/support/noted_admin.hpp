@@ -61,8 +61,8 @@ struct NotedAdmin final : api::Admin, api::Configuration {
     text = key;
     reply(note(with_details ? "inspect_key with details" : "inspect_key"));
   }
-  void erase_turn_details(const std::string& key, api::Reply reply) override {
-    text = key;
+  void erase_turn_details(const obs::ErasedKeys& keys, api::Reply reply) override {
+    text = keys.text;
     reply(note("erase_turn_details"));
   }
   void find_past_owner(const std::string& key, WallTime time, api::Reply reply) override {

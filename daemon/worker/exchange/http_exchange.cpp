@@ -264,9 +264,11 @@ void HttpExchange::interim(http::ResponseHead& head) {
 }
 
 void HttpExchange::reply(http::ResponseHead& head, bool end) {
-  // A late response must not replace the error that the client has already got.
-  if (request_.has_turns(context_) && (has_client() || !error_response_.has_failed())) {
-    request_.fails_with(head.status) ? error_response_.begin(head) : error_response_.clear();
+  if (request_.has_turns(context_)) {
+    if (request_.fails_with(head.status))
+      error_response_.begin(head);
+    else if (has_client())  // a late success must not hide the error that the client has already got
+      error_response_.clear();
     if (end) error_response_.check_grpc_status(head.fields);
   }
   Response response{head, end};

@@ -63,6 +63,12 @@ void Load::forget_departed_members(const api::View& view) {
       owners, [&](const auto& item) { return api::kind_of(view, item.first) == PeerKind::unknown; });
 }
 
+void Load::erase_turn_details(const obs::ErasedKeys& erased) {
+  recent_turns.erase_details(erased);
+  for (TimedRequest& open : at_app)
+    if (erased.has(open.key())) open.is_key_erased = true;
+}
+
 void Load::add_to(api::Stats& sum, Instant now) const {
   api::Stats stats;
   for (const auto& [address, requests] : owners) stats.owners.emplace(address, requests);

@@ -55,8 +55,9 @@ struct TimedRequest
   // True until the request has been added to its key's statistics. Always false for long polls and event
   // streams.
   bool awaits_counting = false;
-  Instant since{};  // when `step` began; only set if this step or the previous one is_measured()
-  Spent spent{};    // time spent in earlier steps
+  bool is_key_erased = false;  // since the request arrived, so its turn must leave no details behind
+  Instant since{};             // when `step` began; only set if this step or the previous one is_measured()
+  Spent spent{};               // time spent in earlier steps
 };
 
 struct Load {
@@ -67,6 +68,8 @@ struct Load {
   void count(std::string_view address, std::string_view key);
   // Drops the counters of addresses that are no longer members.
   void forget_departed_members(const api::View&);
+  // Also covers the requests in flight, such as the one whose handler is erasing its own key.
+  void erase_turn_details(const obs::ErasedKeys&);
   // Adds this worker's statistics to `sum`.
   void add_to(api::Stats& sum, Instant now) const;
 

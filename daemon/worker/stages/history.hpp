@@ -4,9 +4,9 @@
 // stored and retries until it succeeds, such as a message or an alarm. A stage is request middleware.
 #pragma once
 
-#include "daemon/base/text.hpp"
 #include "daemon/keys/access.hpp"
 #include "daemon/worker/stages/timing.hpp"
+#include "daemon/worker/state/row_edit.hpp"
 
 namespace ringside::worker {
 
@@ -24,19 +24,21 @@ class HistoryStage final : public Stage {
   [[nodiscard]] obs::TurnLinks& effects() { return effects_; }  // for a call that has an effect
 
   // --- Called by TurnStage, because a turn can outlive its client, and then no response reaches this stage.
-  void record_commit(const keys::StateSnapshot& snapshot, const std::optional<keys::Change>& change) {
+  void record_commit(const keys::StateSnapshot& snapshot, const std::optional<keys::Change>& change,
+                     bool awaits_store) {
     sets_value_ = change && change->value && *change->value;
     const bool expires_now = change && change->lifetime == Millis(1);  // parse_ttl() of a negative time
     if (sets_value_ || (change && (change->value || expires_now) && snapshot.value))
       result_.has_changed.reset();
     else if (snapshot.value)
       result_.version = snapshot.version.number;
-    if (change) record_effects(*change);
+    list_effects(context_, change, effects_);
+    awaits_store_ = awaits_store;
   }
   void record_commit_result(const keys::Settled& settled) {
     using enum keys::CommitResult;
     if (settled.result != stored) result_.version = 0;
-    if (settled.result == refused || settled.result == dropped) effects_.clear();
+    if (settled.result == stored) awaits_store_ = false;
     if (result_.has_changed.has_value() || settled.result == unsure || settled.result == late) return;
     result_.has_changed = settled.result == stored;
     if (sets_value_ && settled.result == stored) result_.version = settled.version.number;
@@ -45,6 +47,9 @@ class HistoryStage final : public Stage {
     result_.status = static_cast<std::uint16_t>(response.head.status);
     result_.is_replay = response.repeat == "replayed";
   }
+
+  // Called first. A later stage may rewrite the call chain.
+  void on_source(RequestSource) override { is_from_handler_ = !request_.metadata.callers.empty(); }
 
   // Called before the request is sent to this node's app. A call that has joined a turn is part of that turn,
   // so it gets no entry of its own. An adapter's calls never join a turn.
@@ -82,31 +87,10 @@ class HistoryStage final : public Stage {
     if (std::exchange(is_served_here_, false)) add_history_entry();
     result_ = {};
     effects_.clear();
-    was_sent_to_app_ = false;
+    was_sent_to_app_ = awaits_store_ = false;
   }
 
  private:
-  void record_effects(const keys::Change& change) {
-    effects_.clear();  // those of an earlier run, whose commit has failed
-    if (change.alarm == WallTime{})
-      effects_.add({"cancel_alarm"});
-    else if (change.alarm)
-      effects_.add({.kind = "alarm", .name = rfc3339(*change.alarm)});
-    if (change.operations.empty()) return;
-    for (const ListEffects list : context_.declarations->list_effects) list(change.operations, effects_);
-  }
-
-  [[nodiscard]] obs::TurnLink trigger(obs::RequestKind kind) const {
-    const Metadata& metadata = request_.metadata;
-    if (request_.event) return {.kind = "socket", .id = request_.event->connection};
-    if (kind == obs::RequestKind::alarm) return {"alarm"};
-    if (request_.is_delivery())
-      return {request_.schedule.empty() ? "job" : "schedule", metadata.sender, request_.schedule,
-              metadata.delivery};
-    if (!metadata.callers.empty()) return {"handler"};
-    return {.kind = "client", .name = metadata.client};
-  }
-
   void add_history_entry() {
     const bool is_unchanged = result_.has_changed == false;
     if (request_.metadata.is_long_poll && is_unchanged) return;
@@ -120,22 +104,51 @@ class HistoryStage final : public Stage {
     turn.method.assign(request_.http().method);
     turn.path.assign(target.substr(0, target.find('?')));
     turn.request_id.assign(request_.metadata.request_id);
-    turn.details.trigger.clear();
-    turn.details.trigger.add(trigger(turn.kind));
-    turn.details.effects = effects_;
-    turn.details.response.clear();
     // A request that was turned away isn't a failed turn, or an overload would displace the real failures.
-    const ErrorResponse& error = exchange_.error_response();
-    turn.result.has_failed = was_sent_to_app_ && (error.has_failed() || !result_.error.empty());
-    if (!turn.result.has_failed) return;
-    turn.details.response = error.text();
-    context_.load->recent_turns.add_failure(request_.key, turn);
+    turn.result.has_failed =
+        was_sent_to_app_ && (exchange_.error_response().has_failed() || !result_.error.empty());
+    if (timing_.is_key_erased)
+      turn.details = {};
+    else
+      put_details(turn);
+    if (turn.result.has_failed) context_.load->recent_turns.add_failure(request_.key, turn);
+  }
+
+  // Reuses the buffers of the entry's former turn.
+  void put_details(obs::RecentTurn& turn) const {
+    obs::TurnDetails& details = turn.details;
+    details.key.assign(request_.key, 0, limits::turn_link_field_bytes);
+    details.trigger.clear();
+    add_trigger(turn.kind, details.trigger);
+    if (awaits_store_)
+      details.effects.clear();
+    else
+      details.effects = effects_;
+    if (turn.result.has_failed)
+      details.response = exchange_.error_response().text();
+    else
+      details.response.clear();
+  }
+
+  void add_trigger(obs::RequestKind kind, obs::TurnLinks& out) const {
+    const Metadata& metadata = request_.metadata;
+    if (request_.event) return out.add({.kind = "socket", .id = request_.event->connection});
+    if (kind == obs::RequestKind::alarm) return out.add({"alarm"});
+    if (request_.is_delivery())
+      return out.add({request_.schedule.empty() ? "job" : "schedule",
+                      http::percent_decode(metadata.sender).value_or(""), request_.schedule,
+                      metadata.delivery});
+    if (is_from_handler_) return out.add({"handler"});
+    if (request_.is_own()) return out.add({"ringside"});  // such as an adapter's timer
+    out.add({.kind = "client", .name = metadata.client});
   }
 
   const TimingStage& timing_;
   bool is_served_here_ = false;
   bool sets_value_ = false;  // the committed change writes a value, rather than deleting or keeping it
   bool was_sent_to_app_ = false;
+  bool is_from_handler_ = false;
+  bool awaits_store_ = false;  // the store hasn't confirmed effects_
   obs::TurnResult result_;
   obs::TurnLinks effects_;
 };

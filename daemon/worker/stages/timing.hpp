@@ -28,6 +28,8 @@ class TimingStage final : public Stage, TimedRequest {
 
   explicit TimingStage(HttpExchange& exchange) : Stage(exchange), TimedRequest(exchange) {}
 
+  using TimedRequest::is_key_erased;
+
   void observe(Observer& observer) { observer_ = &observer; }  // until the end of this request
   // The request's span at this node, as a traceparent value; empty if there is none.
   [[nodiscard]] std::string_view span() const {
@@ -85,6 +87,7 @@ class TimingStage final : public Stage, TimedRequest {
     if (awaits_counting) add_to_statistics();
     unlink();
     spent = {};
+    is_key_erased = false;
   }
 
  private:

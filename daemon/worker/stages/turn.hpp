@@ -232,14 +232,14 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
 
   void on_trailers(http::Trailers& trailers) override { value_.refuse_late_fields(trailers); }
 
-  // In the next four hooks, a null pending_ means that the response is being discarded (`turn: body`).
+  // In the next four hooks, a null pending_ means that the response is being discarded, because its client has left.
   // Returns how many response bytes this stage is holding back, for backpressure.
   [[nodiscard]] std::optional<std::size_t> backlog() const override {
     return !pending_ || is_gathering() ? 0 : pending_->body.size();
   }
 
   Next on_response_body(std::string_view data) override {
-    if (!pending_) return Next::stop;
+    if (!pending_) return needs_discarded_body() ? Next::stop : end_exchange();
     if (is_gathering() && request_.is_delivery()) return Next::stop;  // only its final status is needed
     pending_->body.append(data);
     if (!is_gathering()) return Next::stop;
@@ -286,6 +286,11 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
 
   [[nodiscard]] bool is_gathering() const { return turn_.is(State::gathering); }
   [[nodiscard]] bool turn_lasts_for_body() const { return request_.metadata.turn == routes::TurnMode::body; }
+  // Whether to keep reading a response that no client will get. An error's text is wanted for the key's history, but
+  // not at the price of holding the turn for an upload that will never end.
+  [[nodiscard]] bool needs_discarded_body() const {
+    return turn_lasts_for_body() || (exchange_.error_response().wants_body() && exchange_.body_finished());
+  }
   // Whether the app is handling the request in its turn.
   [[nodiscard]] bool is_running() const {
     return turn_.occupies_app((forwarding_.is<forward::Attempting>() && exchange_.attempt().sent()) ||
@@ -570,7 +575,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     const keys::Committed committed =
         needs_turn ? keys::Committed::changed : guard_.commit(change ? &*change : nullptr);
     if (turn_.snapshot() && (committed == keys::Committed::stored || committed == keys::Committed::waits))
-      history_.record_commit(*turn_.snapshot(), change);
+      history_.record_commit(*turn_.snapshot(), change, committed == keys::Committed::waits);
     const End end = turn_.committed(committed);
     switch (end) {
       case End::pass_on: transaction_.confirm(); break;
@@ -616,7 +621,7 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
   Next drop_if_client_left(const Response& response) {
     history_.record_response(response);
     if (exchange_.has_client()) return Next::go;
-    if (!turn_lasts_for_body() || response.end || response.head.status == 101) return end_exchange();
+    if (!needs_discarded_body() || response.end || response.head.status == 101) return end_exchange();
     timing_.enter(obs::Step::response);  // the stages above do not get this response
     exchange_.divert(this);
     return Next::stop;

@@ -15,6 +15,7 @@ void RowEdit::start(std::string_view key, Kind kind, Edit edit, std::function<vo
   on_end_ = std::move(on_end);
   options_ = options;
   earlier_result_.reset();
+  effects_.clear();
   may_be_stored_ = is_queued_ = false;
   arrived_ = options.takes_turn ? Clock::now() : Instant();
   options.turn != 0 ? end(edit_turn(context_, options.turn, edit_, options.repeat)) : acquire_row(false);
@@ -86,6 +87,7 @@ void RowEdit::on_granted(keys::StateSnapshot&& snapshot) {
   const std::optional<keys::Change>& change = *wanted;
   unchanged_version_ = change && change->value ? std::nullopt : std::optional(snapshot.version);
   has_change_ = change.has_value();
+  if (options_.effects != nullptr) list_effects(context_, change, effects_);
   if (kind_ == Kind::change && !has_change_ && !is_reread_ && options_.rereads) {
     guard_.release();
     return acquire_row(true);
@@ -135,6 +137,7 @@ void RowEdit::fail(api::Problem problem) {
 // Clears edit_ and on_end_ before the callback runs, because the callback may start another edit.
 void RowEdit::end(const End& end) {
   edit_ = nullptr;
+  if (end && options_.effects != nullptr) *options_.effects = effects_;
   std::exchange(on_end_, nullptr)(end);
 }
 
@@ -157,6 +160,17 @@ RowEdit::End edit_turn(Context& context, std::uint64_t transaction_id, const key
   return api::Problem{.code = api::Code::outbox_full,
                       .detail = "one turn can " + added.error(),
                       .remedy = "Have the key send itself a message, and do the rest in that turn."};
+}
+
+void list_effects(const Context& context, const std::optional<keys::Change>& change, obs::TurnLinks& out) {
+  out.clear();
+  if (!change) return;
+  if (change->alarm == WallTime{})
+    out.add({"cancel_alarm"});
+  else if (change->alarm)
+    out.add({.kind = "alarm", .name = rfc3339(*change->alarm)});
+  if (change->operations.empty()) return;
+  for (const ListEffects list : context.declarations->list_effects) list(change->operations, out);
 }
 
 api::Problem store_unavailable(const Context& context, std::string_view key) {

@@ -32,6 +32,7 @@ class RowEdit final : keys::AccessGuard::Listener {
     // must stay valid until the edit ends.
     bool takes_turn = false;
     std::string_view callers{};
+    obs::TurnLinks* effects = nullptr;  // if set, receives the change's effects once they are stored
   };
   // The edit function may be called several times, for example after a concurrent change. Only its last
   // result is used.
@@ -82,6 +83,7 @@ class RowEdit final : keys::AccessGuard::Listener {
   bool is_reread_ = false, is_queued_ = false, has_change_ = false;
   std::optional<keys::Version> unchanged_version_;  // the value's version; nullopt: the change sets a new one
   std::optional<keys::CallResult> earlier_result_;
+  obs::TurnLinks effects_;      // those of the latest run, for Options::effects
   bool may_be_stored_ = false;  // a change of this edit may have been stored
   keys::AccessGuard guard_;
 };
@@ -90,6 +92,9 @@ class RowEdit final : keys::AccessGuard::Listener {
 // it. The edit is called at most once, before this function returns.
 [[nodiscard]] RowEdit::End edit_turn(Context&, std::uint64_t transaction_id, const keys::Edit&,
                                      keys::RepeatId repeat = {});
+
+// Replaces `out` with everything that the change does apart from setting the value, for the key's recent turns.
+void list_effects(const Context&, const std::optional<keys::Change>&, obs::TurnLinks& out);
 
 // The error for a request that the store cannot serve now.
 [[nodiscard]] api::Problem store_unavailable(const Context&, std::string_view key);

@@ -172,7 +172,7 @@ void StateCall::start_row_edit() {
         if (const auto earlier = row_edit_.earlier()) return finish_change({earlier->first}, earlier->second);
         reply_with_result(snapshot, *end);
       },
-      {.turn = is_write() ? transaction_id_ : 0, .call = call_id()});
+      {.turn = is_write() ? transaction_id_ : 0, .call = call_id(), .effects = scope_.effects});
 }
 
 bool StateCall::has_outdated_caller() const {
@@ -218,7 +218,7 @@ void StateCall::finish_change(Version version, std::int64_t undelivered) {
   if (method_ != Method::erase) return reply_changed(version, undelivered);
   erased_ = std::make_shared<Erased>(version, undelivered);
   context_.control->run(
-      [key = key_](api::Admin& admin, const api::Reply& reply) { admin.erase_turn_details(key, reply); },
+      [key = key_](api::Admin& admin, const api::Reply& reply) { admin.erase_turn_details({key}, reply); },
       [this, erased = std::weak_ptr(erased_), &io = context_.io](const api::Response&) {
         boost::asio::post(io, [this, erased] {
           if (!erased.expired() && is_active()) purge_rows();

@@ -41,8 +41,11 @@ class HistorySteps(DocumentSteps):
 
     def failures(self, key, *counts):
         """Returns the key's failed turns, the oldest first, once they have these counts."""
-        seen = self.wait(lambda: [each["count"] for each in (found := activity(self.a, key))["failed_turns"][::-1]] == list(counts) and found,
-                         f"the failures of {key} have the counts {counts}")
+        def has_counts():
+            found = activity(self.a, key)
+            return [each["count"] for each in found["failed_turns"][::-1]] == list(counts) and found
+
+        seen = self.wait(has_counts, f"the failures of {key} have the counts {counts}")
         return self.documented("KeyActivity", seen)["failed_turns"][::-1]
 
     def assert_turns(self, key, fields, *rows):

@@ -3,18 +3,20 @@ import gzip
 import itertools
 import json
 import signal
+import socket
+import struct
 
 import pytest
 
-from keyed import state
+from keyed import WAIT_SECONDS, state
 from senders import CRASH, Hold, OwnMembers, SharedMembersWithGateway, call, cancel, respond, send, stop_daemon
 from store_case import logged
-from support import free_port, route
+from support import free_port, route, wait_until
 from keys.test_key_history import CONTROLS, MIB, SHOWN, HistorySteps
 from keys.test_slow_keys import activity
 
 pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
-KEPT_BYTES, KEPT_FAILURES = 512, 16
+KEPT_BYTES, KEPT_FAILURES, KEPT_VARIANTS = 512, 16, 4
 DETAILS = {"trigger", "effects", "effects_omitted", "response"}
 
 
@@ -47,12 +49,29 @@ class FailedTurns(HistorySteps, SharedMembersWithGateway):
         self.assertLess(common["first_at"], common["at"])
 
     def test_only_the_newest_distinct_failures_are_kept(self):
-        numbers = itertools.count()
-        key = self.key(self.b, lambda _: (500, {}, b"%d" % next(numbers)))
-        for _ in range(4 * KEPT_FAILURES):
-            self.post(key)
+        key = self.key(self.b, fail(""))
+        for number in range(4 * KEPT_FAILURES):
+            call(self.a, "POST", route(key, f"/{number}"))
         self.wait(lambda: not self.steps(key), "the last request has ended")
-        self.assertEqual(self.failures(key, *[1] * KEPT_FAILURES)[-1]["response"], str(4 * KEPT_FAILURES - 1))
+        self.assertIn(f"/{4 * KEPT_FAILURES - 1}", [each["path"] for each in self.failures(key, *[1] * KEPT_FAILURES)])
+
+    def test_responses_with_timestamps_do_not_displace_the_failure_of_another_path(self):
+        numbers = itertools.count()
+        key = self.key(self.a, lambda _: (500, {}, b"failed at %d" % next(numbers)))
+        for path in ["/rare", *["/tick"] * 4 * KEPT_FAILURES]:
+            call(self.a, "POST", route(key, path))
+        self.assertEqual([each["path"] for each in self.failures(key, *[1] * (1 + KEPT_VARIANTS))], ["/rare", *["/tick"] * KEPT_VARIANTS])
+
+    def test_the_response_is_kept_if_the_client_has_left(self):
+        for owner in (self.a, self.b):
+            key = self.key(owner, hold := Hold(self, after=fail("payments: timeout")))
+            with socket.create_connection(("127.0.0.1", self.a.api_port), WAIT_SECONDS) as client:
+                client.sendall(f"POST {route(key)} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n".encode())
+                hold.arrived()
+                client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # the close is a reset
+            self.turns(key, 0)
+            hold.release()
+            self.assertEqual(self.failures(key, 1)[0].get("response"), "payments: timeout")
 
     def test_a_4xx_for_a_client_is_no_failure(self):
         self.post(key := self.key(self.b, fail("no such cart", 404)))
@@ -124,6 +143,31 @@ class TriggersAndEffects(HistorySteps, SharedMembersWithGateway):
         self.assertEqual(by_kind["call"]["effects"], [{"kind": "send", "key": key, "name": "/in", "id": job}])
         self.assertEqual(by_kind["message"]["trigger"], {"kind": "job", "id": job})
 
+    def test_a_sender_with_any_name_is_shown_as_it_is(self):
+        self.send_from(sender := "user:Jos\u00e9 100%", receiver := self.key(self.b), b"m")
+        self.assertEqual(self.turns(receiver, 1)[0]["trigger"]["key"], sender)
+
+    def test_a_call_has_the_effects_that_it_stored_and_a_repeated_one_has_none(self):
+        key = self.key(self.b)
+        job, _ = (self.sent(send(self.a, key, Ringside_Delay="1h", Idempotency_Key="1")) for _ in range(2))
+        cancel(self.a, key, job)
+        state(self.a, key, "PUT", b"v", Ringside_Alarm="1h")
+        self.assertEqual([[each["kind"] for each in turn.get("effects", [])] for turn in self.turns(key, 4)], [["send"], [], ["cancel"], ["alarm"]])
+
+    def test_effects_that_the_store_has_not_confirmed_are_not_listed(self):
+        self.post(key := self.key(self.a), b"v")
+        with self.locked(key):
+            self.assertEqual(self.turn(key, respond({"send": key, "path": "/in", "delay": "1h"}), Ringside_Timeout="1s").status, 504)
+            self.assertNotIn("effects", self.turns(key, 2)[-1])
+        self.wait(lambda: state(self.a, key).status == 200, "the late write has ended")  # until then changes are refused
+
+    @pytest.mark.nightly
+    def test_a_cron_expression_with_outer_spaces_reaches_another_member(self):
+        sender, receiver = self.key(self.a), self.key(self.b)
+        self.turn(sender, respond({"send": receiver, "path": "/in", "cron": " * * * * * ", "name": "tick"}))
+        self.addCleanup(cancel, self.a, sender, "tick")
+        self.assertEqual(wait_until(lambda: activity(self.a, receiver)["turns"], 60 + WAIT_SECONDS, "the schedule has run")[0]["trigger"]["name"], "* * * * *")
+
     def test_a_schedule_is_named_at_its_receiver(self):
         sender, receiver = self.key(self.a), self.key(self.b)
         schedule, = self.send_from(sender, receiver, b"m", Ringside_Every="100ms")
@@ -178,6 +222,38 @@ class PersonalData(HistorySteps, OwnMembers):
         self.assertEqual(self.failures(other, 1)[0]["response"], "kept")
         self.assertNotIn("Evelyn", "".join(host.daemon.log() for host in self.cluster.hosts))
 
+    def test_a_handler_that_erases_its_own_key_leaves_no_details(self):
+        a, = self.start()
+
+        def erase_and_fail(request):
+            self.assertEqual(call(a, "POST", f"/v1/state/{request.key}?erase=true").status, 204)
+            return 500, {}, b"Goodbye, Evelyn"
+
+        self.post(key := self.key(a, erase_and_fail))
+        self.failures(key, 1)
+        self.assertEqual(self.details(key), set())
+
+    def test_an_erasure_by_prefix_finds_a_key_that_has_never_stored_anything(self):
+        key, _ = self.fail_at_both_members()
+        self.apps.handlers["other"] = fail("kept")
+        self.post("other")
+        self.ringside("state", "rm", "--all", "--prefix", key[:-1], code=4)
+        self.assertEqual(self.details(key), set())
+        self.assertEqual(self.failures("other", 1)[0]["response"], "kept")
+        for query in ("", "?prefix=", "?key=other"):
+            self.assertEqual(call(self.a, "DELETE", f"/v1/keys{query}").status, 400)
+
+    @pytest.mark.nightly
+    def test_a_member_that_was_faulty_during_an_erasure_has_no_details_when_it_returns(self):
+        key, b = self.fail_at_both_members()
+        call(b, "DELETE", "/v1/drain")
+        self.cluster.wait_agreed()
+        stop_daemon(b)
+        self.wait(lambda: call(self.a, "GET", "/v1/members/b").json()["status"] == "faulty", "b is faulty")
+        self.wait(lambda: call(self.a, "POST", f"/v1/state/{key}?erase=true").status == 204, "the key is erased")
+        b.daemon.kill(signal.SIGCONT)
+        self.wait(lambda: len(activity(self.a, key)["failed_turns"]) == 2 and not self.details(key), "b is back without details")
+
     def test_an_erasure_succeeds_without_a_silent_member_and_names_it(self):
         key, b = self.fail_at_both_members()
         stop_daemon(b)
@@ -204,4 +280,5 @@ class PersonalData(HistorySteps, OwnMembers):
         limited = seen_by(read)
         self.assertEqual((limited["details"], limited["turns"][0]["failed"]), (False, True))
         self.assertEqual(DETAILS & {*limited["turns"][0], *limited["failed_turns"][0]}, set())
-        self.assertEqual(call(self.a, "GET", "/v1/failures", Ringside_Token=read).status, 403)
+        for method, target in (("GET", "/v1/failures"), ("DELETE", "/v1/keys?prefix=k")):
+            self.assertEqual(call(self.a, method, target, Ringside_Token=read).status, 403)

@@ -27,7 +27,8 @@ class Causes(HistorySteps, SharedMembers):
             self.assertEqual((job["cause"], job["response"], "deadline" in job), ("status 422", text, True))
         self.assertIn("status 422: unknown postcode: 100%", self.ringside("messages", job["key"]))
         self.assertIn("unknown postcode", self.ringside("messages", job["key"], "--show", job["id"]))
-        self.assertIn(job["id"], self.listed_ids("/v1/messages?cause=unknown%20postcode"))
+        self.assertIn(job["id"], self.ringside("messages", "--response", "unknown postcode"))
+        self.assertEqual(self.listed_ids("/v1/messages?cause=postcode") + self.listed_ids("/v1/messages?response=422"), [])
         self.assertNotIn("postcode", self.a.daemon.log() + self.b.daemon.log())
 
     def test_the_longest_response_and_path_are_listed_whole(self):
@@ -68,6 +69,13 @@ class Causes(HistorySteps, SharedMembers):
         self.assertRegex(self.ringside("failures"), f"\n{queue} +status 409 +0 +3 +{refused[-1]['key']} {refused[-1]['id']} +sold out\n")
         first = call(self.a, "GET", "/v1/failures?limit=1").json()
         self.assertEqual((len(first["failures"]), first["incomplete"], listed["incomplete"]), (1, True, False))
+
+    def test_the_link_of_a_group_does_not_list_a_cause_that_begins_with_its_own(self):
+        queue = self.key()
+        jobs = [self.failed_job(respond(Content_Type="application/grpc", grpc_status=status), Ringside_Queue=queue, Ringside_Max_Attempts="1")
+                for status in ("1", "14")]
+        groups = [group for group in call(self.a, "GET", "/v1/failures").json()["failures"] if group["queue"] == queue]
+        self.assertEqual([self.listed_ids(group["messages"]) for group in groups], [[job["id"]] for job in jobs])
 
     def test_a_wrong_call_for_failures_is_refused(self):
         self.assertEqual(outcome(call(self.a, "GET", "/v1/failures?queue=q")), (400, "bad_request"))

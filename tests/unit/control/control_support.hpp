@@ -72,7 +72,7 @@ struct TestNode : Workers {
     answer(std::make_shared<const api::Stats>(
         api::Stats{.owners = {}, .hot_keys = {}, .inquiry = std::move(inquiry)}));
   }
-  void erase_turn_details(const std::string&, std::function<void()> done) override {
+  void erase_turn_details(const obs::ErasedKeys&, std::function<void()> done) override {
     after_view(std::move(done));
   }
   void read_alarm(const std::string&, std::function<void(control::Alarm)> answer) override {

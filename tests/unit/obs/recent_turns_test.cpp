@@ -40,7 +40,7 @@ TEST_CASE("a busy key displaces the turns of few others") {
   CHECK(kept >= 1980);
 }
 
-TEST_CASE("any number of keys leave at most 5 MiB of turns, and each key finds only its own") {
+TEST_CASE("any number of keys leave at most 6 MiB of turns, and each key finds only its own") {
   obs::RecentTurns turns;
   for (int i = 0; i < 100'000; ++i) turns.add(std::to_string(i), false).result.version = i;
   std::size_t own = 0, foreign = 0;
@@ -48,7 +48,7 @@ TEST_CASE("any number of keys leave at most 5 MiB of turns, and each key finds o
     for (const std::int64_t version : versions_of(turns, std::to_string(i))) ++(version == i ? own : foreign);
   CHECK(foreign == 0);
   CHECK(own == limits::turn_groups * limits::key_turns);
-  CHECK(own * (sizeof(obs::RecentTurn) + sizeof(std::size_t)) <= 5U << 20);
+  CHECK(own * (sizeof(obs::RecentTurn) + sizeof(std::size_t)) <= 6U << 20);
 }
 
 TEST_CASE("any number of failing keys leave a bounded history, which has the newest failures") {
