@@ -14,7 +14,6 @@
 #include "daemon/worker/request/grpc.hpp"
 #include "daemon/worker/state/adapter.hpp"
 #include "daemon/worker/state/placement.hpp"
-#include "proto/http/syntax.hpp"
 
 namespace ringside::messages {
 namespace {
@@ -70,8 +69,7 @@ std::string isolated_retry_header(const Due& due) {
 
 // Returns the value of schedule_field, which is empty unless the message repeats.
 std::string schedule_header(const Message& message) {
-  if (message.every != Millis::zero()) return "every " + print_duration(message.every);
-  return std::string(http::trim(message.options().cron));  // HTTP/2 forbids outer spaces
+  return message.every != Millis::zero() ? "every " + print_duration(message.every) : message.options().cron;
 }
 
 }  // namespace

@@ -82,7 +82,7 @@ class Api(DocumentSteps, SharedClusterTest):
                 response = self.resolve(document, responses.get(str(answer.status)) or responses["default"])
                 # The node has no cluster key, no drain and no store.
                 without = {"/v1/keyring": 409, "/v1/drained": 409, "/v1/state": 404, "/v1/alarms": 404, "/v1/messages": 404,
-                           "/v1/messages/user%3A42/rent": 404, "/v1/pauses": 404, "/v1/queues": 404, "/v1/sockets": 404, "/v1/sockets/user%3A42": 404,
+                           "/v1/messages/user%3A42/rent": 404, "/v1/pauses": 404, "/v1/queues": 404, "/v1/failures": 404, "/v1/sockets": 404, "/v1/sockets/user%3A42": 404,
                            "/v1/state/user%3A42": 404, "/v1/streams": 404, "/v1/stream/user%3A42": 404, "/v1/stream/user%3A42/b": 404,
                            "/v1/items/user%3A42": 404, "/v1/items/user%3A42/b": 404, "/v1/steps/user%3A42/rent": 404,
                            "/v1/steps/user%3A42/rent/b": 404}

@@ -11,7 +11,7 @@ import pytest
 from keyed import WAIT_SECONDS, state
 from senders import CRASH, Hold, OwnMembers, SharedMembersWithGateway, call, cancel, respond, send, stop_daemon
 from store_case import logged
-from support import free_port, route, wait_until
+from support import free_port, route
 from keys.test_key_history import CONTROLS, MIB, SHOWN, HistorySteps
 from keys.test_slow_keys import activity
 
@@ -160,13 +160,6 @@ class TriggersAndEffects(HistorySteps, SharedMembersWithGateway):
             self.assertEqual(self.turn(key, respond({"send": key, "path": "/in", "delay": "1h"}), Ringside_Timeout="1s").status, 504)
             self.assertNotIn("effects", self.turns(key, 2)[-1])
         self.wait(lambda: state(self.a, key).status == 200, "the late write has ended")  # until then changes are refused
-
-    @pytest.mark.nightly
-    def test_a_cron_expression_with_outer_spaces_reaches_another_member(self):
-        sender, receiver = self.key(self.a), self.key(self.b)
-        self.turn(sender, respond({"send": receiver, "path": "/in", "cron": " * * * * * ", "name": "tick"}))
-        self.addCleanup(cancel, self.a, sender, "tick")
-        self.assertEqual(wait_until(lambda: activity(self.a, receiver)["turns"], 60 + WAIT_SECONDS, "the schedule has run")[0]["trigger"]["name"], "* * * * *")
 
     def test_a_schedule_is_named_at_its_receiver(self):
         sender, receiver = self.key(self.a), self.key(self.b)

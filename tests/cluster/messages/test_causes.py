@@ -13,7 +13,7 @@ pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 class Causes(HistorySteps, SharedMembers):
     def failed_job(self, handler, owner=None, **headers):
         """Sends a job from a key of a to a key of `owner`, and returns it once it has failed."""
-        sender = self.key(self.a)
+        sender = self.key(self.a, respond())
         self.send_from(sender, self.key(owner or self.b, handler), b"m", **headers)
         return self.documented("Message", self.wait_failures(sender))
 

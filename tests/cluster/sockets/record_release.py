@@ -79,7 +79,7 @@ class Stores(ReleaseTest):
         self.sent(send(self.a, "periodic", Ringside_Name="rent", Ringside_Delay="24h", Ringside_Every="48h"))
         self.sent(send(self.a, "job", Ringside_Cron="0 9 1 1 * Europe/Berlin", Ringside_Delay="24h", Ringside_Max_Attempts="5",
                        Ringside_Timeout="10m", Ringside_On_Dead="/refund"))
-        self.apps.handlers |= {"dead": respond(status=400), "failing": respond(status=503), "alarmed": respond(status=503)}
+        self.apps.handlers |= {"dead": respond(status=400, body=b"100% wrong\npostcode"), "failing": respond(status=503), "alarmed": respond(status=503)}
         self.sent(send(self.a, "dead", b"again"))
         self.wait_states("dead", "dead")
         self.done(state(self.a, "alarmed", "PUT", b"wake", Ringside_Alarm="0s"))

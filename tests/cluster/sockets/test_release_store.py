@@ -89,7 +89,7 @@ class Continues:
         self.wait_value("failing", b"at last")
         self.assertEqual(self.apps.requests["failing"][0].headers["Ringside-Attempt"], "2")
         dead, = self.listed("dead")
-        self.assertEqual((dead["state"], dead["cause"]), ("dead", "status 400"))
+        self.assertEqual((dead["state"], dead["cause"], dead["response"]), ("dead", "status 400", "100% wrong\npostcode"))
         retry(self.a, "dead", dead["id"])
         self.wait_value("dead", b"again")
 
