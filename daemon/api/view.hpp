@@ -105,6 +105,8 @@ struct MemberView {
   std::string app_life{};     // changes with each restart of the member's app; empty: unknown
   std::string version{};      // ringside version from the handshake; empty: no contact yet, or not a ringside
   std::string actor_types{};  // the actor types that its app hosts; only the actor adapter parses this
+  std::string process{};      // the id of its process, as in its lease in the store; empty: unknown
+  bool gone = false;          // it has announced that it no longer serves any keys, and is about to exit
   friend bool operator==(const MemberView&, const MemberView&) = default;
 };
 // Measurements of a member. They change constantly, so a new measurement does not advance View::index.

@@ -45,6 +45,8 @@ api::MemberView member_view_of(const swim::MemberRow& row, const std::string& se
   view.weight = row.weight;
   view.app_life = swim::label_of(row.labels, swim::life_label);
   view.actor_types = swim::label_of(row.labels, swim::actors_label);
+  view.process = swim::label_of(row.labels, swim::process_label);
+  view.gone = swim::is_gone(row.labels);
   view.kind = view.self ? PeerKind::ringside : kinds.of(row.address);
   view.version = view.self ? RINGSIDE_VERSION : kinds.version_of(row.address);
   for (const auto& label : row.labels)

@@ -10,6 +10,21 @@ namespace ringside::sockets {
 
 // --- dead processes
 
+ProcessWatch::LifeSigns life_signs_of(ProcessId process, std::span<const ownership::Presence> leases,
+                                      const api::View& view) {
+  const std::string id = std::to_string(process);
+  const auto lease = std::ranges::find(leases, id, &ownership::Presence::id);
+  if (lease == leases.end()) {
+    // A member that exits removes its own lease, so the lease of one that is gone won't come back.
+    const auto member = std::ranges::find(view.members, id, &api::MemberView::process);
+    return {.process = process,
+            .is_heard = member != view.members.end() && api::is_running_peer(*member) && !member->gone};
+  }
+  if (lease->cluster != view.cluster) return {.process = process, .beat = lease->beat, .is_foreign = true};
+  const api::MemberView* const member = api::member_at(view, lease->address);
+  return {process, lease->beat, member != nullptr && api::is_running_peer(*member)};
+}
+
 // The ring member with the lowest name is in charge, because that changes less often than the owner of any
 // hash.
 bool OrphanSweep::is_in_charge() const {
@@ -61,19 +76,12 @@ void OrphanSweep::find_dead_processes(const ProcessList& listed) {
   if (!is_in_charge()) return end();
   if (listed.processes.empty())
     return end(have_members_changed_ ? limits::socket_sweep : limits::socket_idle_sweep);
-  const auto life_signs_of = [&](ProcessId process) -> ProcessWatch::LifeSigns {
-    const auto lease = std::ranges::find(listed.leases, std::to_string(process), &ownership::Presence::id);
-    if (lease == listed.leases.end()) return {process};
-    if (lease->cluster != view.cluster) return {process, lease->beat, true};  // never heard in our gossip
-    const api::MemberView* const member = api::member_at(view, lease->address);
-    return {process, lease->beat, member != nullptr && api::is_running_peer(*member)};
-  };
   const ProcessId self = router_of(context_).self;
-  ProcessWatch::Round round{.own_beat = life_signs_of(self).beat,
+  ProcessWatch::Round round{.own_beat = life_signs_of(self, listed.leases, view).beat,
                             .has_suspects = std::ranges::count(view.members, ringpop::Status::suspect,
                                                                &api::MemberView::status) > 0};
   for (const ProcessId process : listed.processes)
-    if (process != self) round.others.push_back(life_signs_of(process));
+    if (process != self) round.others.push_back(life_signs_of(process, listed.leases, view));
   report_dead_processes(watch_.find_dead(Clock::now(), round));
 }
 

@@ -10,6 +10,10 @@
 
 namespace ringside::sockets {
 
+// What the store's leases and gossip say about a process.
+[[nodiscard]] ProcessWatch::LifeSigns life_signs_of(ProcessId, std::span<const ownership::Presence> leases,
+                                                    const api::View&);
+
 // Reports the sockets and sender records of dead processes to the keys' owners. One member of the ring does
 // this for all keys.
 class OrphanSweep {

@@ -18,15 +18,22 @@ std::vector<ProcessId> ProcessWatch::find_dead(Instant now, const Round& round) 
   for (const LifeSigns& sign : round.others) {
     WatchedProcess& each = watched_[sign.process] =
         before.try_emplace(sign.process, WatchedProcess{sign.beat, now, now}).first->second;
-    if (std::exchange(each.beat, sign.beat) != sign.beat) each.beat_since = now;
+    if (sign.beat) {
+      if (std::exchange(each.beat, sign.beat) != sign.beat) each.beat_since = now;
+      each.is_foreign = sign.is_foreign;
+    }
     // Time during which this member suspects others doesn't count as silence. The count is paused rather than
     // restarted, because new suspicions may keep coming.
     if (round.has_suspects) each.heard_at = std::min(now, each.heard_at + elapsed);
-    if (sign.is_heard) each.heard_at = now;
-    const bool lacks_lease =
-        now - each.beat_since >= (sign.beat ? limits::socket_lease_time : limits::socket_sweep);
+    const bool may_be_running = sign.is_heard || each.is_foreign;
+    if (may_be_running) each.heard_at = now;
+    // A missing lease doesn't prove death by itself. While keys change owners, members also remove the lease
+    // of a running process that is only three seconds late with its renewal.
+    each.missing_since = sign.beat || may_be_running ? never : std::min(each.missing_since, now);
+    const bool has_vanished = each.missing_since <= now - limits::socket_sweep;
+    const bool lacks_lease = now - each.beat_since >= limits::socket_lease_time;
     const bool is_cut_off = now - each.heard_at >= limits::socket_silence_time;
-    if (lacks_lease || is_cut_off) dead.push_back(sign.process);
+    if (has_vanished || lacks_lease || is_cut_off) dead.push_back(sign.process);
   }
   return dead;
 }

@@ -20,6 +20,7 @@ class ProcessWatch {
     ProcessId process = 0;
     std::optional<std::int64_t> beat{};  // its lease's renewal counter; nullopt: no lease
     bool is_heard = false;               // gossip hasn't given up on the process
+    bool is_foreign = false;             // its lease belongs to another cluster, so our gossip can't hear it
   };
   // What one sweep has observed.
   struct Round {
@@ -33,9 +34,11 @@ class ProcessWatch {
 
  private:
   struct WatchedProcess {
-    std::optional<std::int64_t> beat;
+    std::optional<std::int64_t> beat;  // the latest one that was seen, even if the lease is gone by now
     // When `beat` last changed, and when gossip last considered the process alive.
     Instant beat_since, heard_at;
+    Instant missing_since = never;  // since when it has had no lease and gossip hasn't heard it either
+    bool is_foreign = false;
   };
 
   std::map<ProcessId, WatchedProcess> watched_;

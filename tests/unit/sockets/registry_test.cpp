@@ -5,6 +5,7 @@
 #include "daemon/sockets/model/output_queue.hpp"
 #include "daemon/sockets/model/process_watch.hpp"
 #include "daemon/sockets/model/registries.hpp"
+#include "daemon/sockets/sweeps.hpp"
 #include "tests/unit/messages/outbox_node.hpp"
 
 namespace ringside::registry_test {
@@ -212,7 +213,10 @@ TEST_CASE("an open lets earlier closes go first, and neither blocks them nor wai
   CHECK(room.events().empty());
   const bool fails = GENERATE(false, true);
   first.failures = first.attempts.runs = 1;
-  room.commit(fails ? Change{.operations = message_ops({{first.id, first}})} : Change{.delivered = first.id});
+  if (fails)
+    room.commit({.operations = message_ops({{first.id, first}})});
+  else
+    room.commit({.delivered = first.id});
   CHECK(room.events() == "100 runs");
 }
 
@@ -472,14 +476,17 @@ TEST_CASE("output goes on when the store has lost changes, and the loss is repor
   CHECK(filter.judge({text("c"), {}, 3, next_owner, {0, 6}, WallTime(12s)}) == passes);
 }
 
+using Round = ProcessWatch::Round;
+
+// The second in which the first process is declared dead, or -1 if that doesn't happen within a minute.
+int death(const std::function<Round(int second)>& round_at) {
+  ProcessWatch watch;
+  for (int second = 0; second < 60; second += 2)
+    if (!watch.find_dead(Instant(1h) + 1s * second, round_at(second)).empty()) return second;
+  return -1;
+}
+
 TEST_CASE("a process is dead without its lease or without gossip, while the watcher is sound") {
-  const auto death = [](const std::function<ProcessWatch::Round(int)>& round_at) {
-    ProcessWatch watch;
-    for (int second = 0; second < 60; second += 2)
-      if (!watch.find_dead(Instant(1h) + 1s * second, round_at(second)).empty()) return second;
-    return -1;
-  };
-  using Round = ProcessWatch::Round;
   CHECK(death([](int now) { return Round{{{gateway, now, true}}, now}; }) == -1);
   CHECK(death([](int now) { return Round{{{gateway}}, now}; }) == 2);
   CHECK(death([](int now) { return Round{{{gateway, 0, true}}, now}; }) == 8);
@@ -492,6 +499,56 @@ TEST_CASE("a process is dead without its lease or without gossip, while the watc
   CHECK(death([](int now) { return Round{{{gateway, now, false}}, now, now % 6 == 0}; }) == 16);
   // The store takes no renewals for 30 s, and the watcher's comes first.
   CHECK(death([](int now) { return Round{{{gateway, std::max(now, 34), true}}, std::max(now, 30)}; }) == -1);
+}
+
+TEST_CASE("removing the lease of a running process doesn't make it dead any sooner") {
+  api::View view;
+  view.cluster = "blue";
+  api::MemberView& member = view.members.emplace_back();
+  member.address = "10.0.0.2:7601";
+  member.process = std::to_string(gateway);
+  ownership::Presence lease{{.cluster = view.cluster, .address = member.address}, std::to_string(gateway)};
+
+  // The gateway's last renewal is at second 10, and its lease is missing from second 14 until `back`.
+  const auto death_if_back_at = [&](
+                                    int back, const std::function<void(int)>& gossip_at = [](int) {}) {
+    return death([&](int now) {
+      gossip_at(now);
+      lease.beat = now < back ? std::min(now, 10) : now;
+      return Round{{life_signs_of(gateway, {&lease, now < 14 || now >= back ? 1U : 0U}, view)}, now};
+    });
+  };
+  SECTION("if gossip hears it") {
+    CHECK(death_if_back_at(18) == -1);
+    CHECK(death_if_back_at(60) == 18);
+  }
+  SECTION("if gossip gives up on it for a moment") {
+    CHECK(death_if_back_at(18, [&](int now) {
+            member.status = now == 16 ? ringpop::Status::faulty : ringpop::Status::alive;
+          }) == -1);
+  }
+  SECTION("if the watcher has never seen its lease") {
+    CHECK(death([&](int now) { return Round{{life_signs_of(gateway, {}, view)}, now}; }) == 8);
+  }
+  SECTION("if it belongs to another cluster") {
+    lease.cluster = "green";
+    view.members.clear();
+    CHECK(death_if_back_at(18) == -1);
+    CHECK(death_if_back_at(60) == 18);
+  }
+  SECTION("unless it has crashed") {
+    member.status = ringpop::Status::faulty;
+    CHECK(death([&](int now) { return Round{{life_signs_of(gateway, {}, view)}, now}; }) == 2);
+  }
+  SECTION("unless it has exited") {
+    member.status = ringpop::Status::leave;
+    member.gone = true;
+    CHECK(death_if_back_at(60) == 16);
+  }
+  SECTION("unless another process has taken its address") {
+    member.process = "3";
+    CHECK(death_if_back_at(60) == 16);
+  }
 }
 
 }  // namespace ringside::registry_test
