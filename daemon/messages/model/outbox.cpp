@@ -69,6 +69,21 @@ void Outbox::build_index() {
         unchecked_.size() < limits::refill_min && first_queue_place() < message->number)
       unchecked_.push_back(index);
   }
+  index_fan_out();
+}
+
+void Outbox::index_fan_out() {
+  const auto is_ordinary = [](const MessagePtr& each) { return each->keeps_order && each->failures == 0; };
+  fan_out_receivers_.clear();
+  if (messages.size() <= limits::outbox_in_flight || !has_one_queue_ || ready_.size() < messages.size() ||
+      spillable_.count < messages.size() || !std::ranges::all_of(messages, is_ordinary) ||
+      !std::ranges::is_sorted(messages, {}, &Message::due))
+    return;
+  for (const MessagePtr& each : messages) fan_out_receivers_.push_back(TextHash()(each->receiver));
+}
+
+bool Outbox::may_fan_out_to(std::string_view receiver) const {
+  return std::ranges::find(fan_out_receivers_, TextHash()(receiver)) != fan_out_receivers_.end();
 }
 
 OutboxPtr Outbox::make(std::vector<MessagePtr> ascending, std::int64_t dead, keys::Version version,
@@ -154,6 +169,7 @@ Duration Outbox::commit_interval(std::size_t queued) const {
 }
 
 const MessagePtr* Outbox::successor_of(const Message& message) const {
+  if (is_fan_out()) return nullptr;
   const auto at = std::ranges::lower_bound(messages, message.number, {}, &Message::number);
   const std::uint32_t next = successors_.at(static_cast<std::size_t>(at - messages.begin()));
   return next == 0 ? nullptr : &messages[next];
@@ -372,8 +388,13 @@ std::vector<MessagePtr> only_in(const OutboxPtr& some, const OutboxPtr& others) 
   if (some == others) return found;
   auto rest = messages_of(others);
   for (const MessagePtr& message : messages_of(some)) {
-    while (!rest.empty() && rest.front()->number < message->number) rest = rest.subspan(1);
-    if (rest.empty() || rest.front() != message) found.push_back(message);
+    // Most messages are in both, and comparing the pointers first saves a cache miss for each of those.
+    while (!rest.empty() && rest.front() != message && rest.front()->number < message->number)
+      rest = rest.subspan(1);
+    if (rest.empty() || rest.front() != message)
+      found.push_back(message);
+    else
+      rest = rest.subspan(1);
   }
   return found;
 }

@@ -119,6 +119,11 @@ class Outbox final : public keys::Part {
   [[nodiscard]] std::string_view only_queue() const {
     return has_one_queue_ ? messages.front()->queue : std::string_view();
   }
+  // Whether there are many resident messages, and all are ordinary jobs in one queue that haven't failed, each for another
+  // receiver. They are then all ready and sorted by their due times, so a search needn't look at each one.
+  [[nodiscard]] bool is_fan_out() const { return !fan_out_receivers_.empty(); }
+  // Whether a message of a fan-out may be for this key. Requires is_fan_out().
+  [[nodiscard]] bool may_fan_out_to(std::string_view receiver) const;
   [[nodiscard]] NextRefill next_refill(const PausedPaths&, WallTime now) const;
 
   std::vector<MessagePtr> messages;      // the resident live messages, sorted by Message::number
@@ -141,6 +146,7 @@ class Outbox final : public keys::Part {
   void apply(const MessageChange&, WallTime now, keys::Version);
   void remove_all(HandleSet);
   void build_index();
+  void index_fan_out();
   [[nodiscard]] std::int64_t next_number(WallTime now) const;
   void add(Message, WallTime now, keys::Version);  // spills the message if there are enough resident ones
   void append(Message, WallTime now);              // makes it resident
@@ -180,6 +186,8 @@ class Outbox final : public keys::Part {
   std::vector<std::uint32_t> unchecked_;    // the positions of the first messages that wait for a QueueCheck
   std::vector<std::size_t> ahead_of_list_;  // for a receiver's list: how many resident messages precede it
   Usage spillable_, unspillable_;           // of `messages`. Events count towards neither
+  // The hashes of the messages' receivers. Empty unless is_fan_out().
+  std::vector<std::size_t> fan_out_receivers_;
 
   // Unless this is empty, these are the only messages that have left a list after version `unspilled_since_`. All were
   // looked up by id. A refill that was read in that time can leave them out, so cancellations don't invalidate it.

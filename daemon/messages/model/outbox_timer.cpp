@@ -234,7 +234,16 @@ OutboxTimer::NextMessage OutboxTimer::choose_next_message(Now now,
     first.has_other_queues = first.has_other_queues || is_of_other_queue;
     if (at < first.at) std::tie(first.at, first.message, first.queue) = std::tie(at, message, name);
   };
-  if (only_queue.empty() || is_wanted(only_queue)) for_each_ready(outbox, consider);
+  // The scan of a fan-out ends as soon as cannot_be_next() is true for all the remaining messages.
+  const auto scan_fan_out = [&] {
+    const bool may_have_own = outbox->may_fan_out_to(record.name);
+    for (const MessagePtr& each : outbox->messages) {
+      if (first.message ? each->due >= first.message->due : full_queue && !may_have_own) break;
+      consider(each);
+    }
+  };
+  if (only_queue.empty() || is_wanted(only_queue))
+    !only_queue.empty() && outbox->is_fan_out() ? scan_fan_out() : for_each_ready(outbox, consider);
   if (first.message) first.flow = context_.events.flow_of(*first.message);
   if (!outbox || !is_wanted(refill_queue)) return first;
 

@@ -334,22 +334,28 @@ Outbox::NextRefill Outbox::next_refill(const PausedPaths& paused, WallTime now) 
   NextRefill next;
   if (lists.empty()) return next;
   boost::unordered_flat_map<std::string_view, QueueLoad, TextHash> loads;
-  QueueLoad of_all, *of_queue = nullptr;
-  std::string_view queue;
-  for (const std::uint32_t index : ready_) {
-    const Message& message = *messages[index];
-    const bool is_paused = !paused.patterns.empty() && paused.has(message),
-               is_stuck = is_paused || message.failures > 0;
-    if (!is_spillable(message) || (!is_stuck && message.due > now + limits::alarm_ahead)) continue;
-    if (of_queue == nullptr || (!has_one_queue_ && message.queue != queue))
-      of_queue = &loads[queue = message.queue];
-    for (QueueLoad* load : {&of_all, of_queue})
-      if (is_stuck)
-        (is_paused ? load->paused : load->failing).add(message);
-      else
-        ++load->working;
-    if (has_one_queue_ && of_all.working > limits::resident_per_queue / 2)
-      break;  // the queue has no room anyway
+  QueueLoad of_all;
+  if (is_fan_out() && paused.patterns.empty()) {
+    const auto later = std::ranges::upper_bound(messages, now + limits::alarm_ahead, {}, &Message::due);
+    loads[only_queue()].working = of_all.working = static_cast<std::size_t>(later - messages.begin());
+  } else {
+    QueueLoad* of_queue = nullptr;
+    std::string_view queue;
+    for (const std::uint32_t index : ready_) {
+      const Message& message = *messages[index];
+      const bool is_paused = !paused.patterns.empty() && paused.has(message),
+                 is_stuck = is_paused || message.failures > 0;
+      if (!is_spillable(message) || (!is_stuck && message.due > now + limits::alarm_ahead)) continue;
+      if (of_queue == nullptr || (!has_one_queue_ && message.queue != queue))
+        of_queue = &loads[queue = message.queue];
+      for (QueueLoad* load : {&of_all, of_queue})
+        if (is_stuck)
+          (is_paused ? load->paused : load->failing).add(message);
+        else
+          ++load->working;
+      if (has_one_queue_ && of_all.working > limits::resident_per_queue / 2)
+        break;  // the queue has no room anyway
+    }
   }
 
   const auto has_room = [&](std::size_t index) {

@@ -314,6 +314,25 @@ TEST_CASE("a key has a limited number of messages in flight, and other keys do n
   CHECK(node.fire_all(2ms) == many.back().message->target);
 }
 
+TEST_CASE("a fan-out doesn't hide a later message that is for the key itself, or that is due earlier") {
+  Timers node;
+  node.now = after(1ms);
+  std::vector<messages::MessageChange> many;
+  for (std::size_t i = 0; i < 2 * limits::outbox_in_flight; ++i)
+    many.push_back(node.message(std::to_string(i) + "x"));
+  SECTION("for the key itself") {
+    many.push_back(node.message("k1"));
+    node.send(many);
+    CHECK_THAT(node.fire_all(1ms), Catch::EndsWith(" 15x k1"));
+  }
+  SECTION("due earlier, because the clock was set back") {
+    many.push_back(node.message("a1"));
+    many.back().message->due = wall;
+    node.send(many);
+    CHECK_THAT(node.fire_all(1ms), Catch::StartsWith("a1 0x 1x"));
+  }
+}
+
 TEST_CASE("the next message to a receiver starts when the turn of the last one ends, and names it") {
   Timers node;
   const auto handle = [&node](const std::string& target) {
