@@ -4,65 +4,24 @@ With RINGSIDE_SCREENSHOTS=FOLDER one test also writes the picture of the README:
 """
 import contextlib
 import json
-import os
-import pathlib
 import sqlite3
 import types
-import unittest
 from urllib.parse import quote
 
-from test_page import CENSUS, MARKUP, MISSING, PICTURE_BYTES, WAIT_SECONDS, Keys, Page  # first: it extends sys.path
+from page_case import PHONE, PageCase, needs_screenshots  # first: it extends sys.path
+from test_page import CENSUS, MARKUP, WAIT_SECONDS, Keys, Page
 
-from keyed import TwoHosts, state
-from socket_case import ROUTES, WebSocket
+from keyed import state
+from socket_case import WebSocket
 from stores import sql
 from support import free_port, wait_until
 
 MIB = 1 << 20
-PHONE = 360  # pixels
 
 
-@unittest.skipIf(MISSING, f"not installed: {', '.join(MISSING)}")
-class KeyPage(TwoHosts):
-    """The app responds with the headers that a client names in X-Respond. It responds to a message with `self.status`."""
-
-    def begin(self, *flags, names="a"):
-        def answer(_, headers, __):
-            if "X-Respond" in headers:
-                return json.loads(headers["X-Respond"]), b""
-            return {"Ringside-State": "delivered"} if self.status == 200 else {}, b"", self.status
-
-        self.status = 402
-        self.host = self.start(answer, *flags, names=names)[0]
-
-    def turn(self, key, value, *effects, path="/", method="POST"):
-        response = ({"Ringside-State": value} if value else {}) | ({"Ringside-Effects": json.dumps(effects)} if effects else {})
-        answer = self.host.get(f"/v1/route/{quote(key, safe='')}{path}", method=method, headers={"X-Respond": json.dumps(response)},
-                               timeout=WAIT_SECONDS)
-        self.assertEqual(answer.status, 200, answer.body)
-        return answer
-
-    def put(self, key, value):
-        self.assertEqual(state(self.host, key, "PUT", value).status, 204)
-
-    def wait_for_messages(self, *states):
-        wait_until(lambda: sorted(each["state"] for each in self.host.get("/v1/messages").json()["messages"]) == sorted(states),
-                   WAIT_SECONDS, f"the messages are {states}")
-
-    def wait_for(self, page, selector, texts):
-        wait_until(lambda: page.texts(selector) == texts, WAIT_SECONDS, f"{selector} shows {texts}")
-
-    def tab_to(self, page, selector):
-        for _ in range(30):
-            page.press(Keys.TAB)
-            if page.has_focus(selector):
-                return self.assertNotEqual(page.run("return getComputedStyle(document.activeElement).outlineStyle"), "none")
-        self.fail(f"Tab does not reach {selector}")
-
+class KeyPage(PageCase):
     def test_a_key_shows_all_its_parts_in_order_as_text_and_on_a_phone(self):
-        routes, ingress = self.folder / "routes.yaml", free_port()
-        routes.write_text(ROUTES)
-        self.begin("-c", routes, "--listen-ingress", f"127.0.0.1:{ingress}")
+        ingress = self.begin_with_sockets()
         key, path, text = MARKUP + "k" * 90, "/<i>" + "p" * 60, MARKUP + "t" * 90
         self.turn(key, json.dumps({MARKUP: text}), {"send": text, "path": path}, {"append": "<i>log", "json": 1},
                   {"put": text, "text": text, "type": "text/html; a=<i>"}, path=path)
@@ -77,7 +36,8 @@ class KeyPage(TwoHosts):
         page.shows("#streams", "foreign")
         self.assertEqual(page.too_wide(), [])
         page.search(key)
-        for part, shown in (("#value", f'"{MARKUP}": "{text}"'), ("#turns", f"POST {path}"), ("#turns", "socket open"), ("#outbox", path),
+        for part, shown in (("#value", f'"{MARKUP}": "{text}"'), ("#failed", "<i>sender"), ("#turns", f"POST {path}"),
+                            ("#turns", "socket open"), ("#outbox", path),
                             ("#outbox", f"because {text}"), ("#incoming", "<i>sender"), ("#key-streams", "<i>log"), ("#sockets", text)):
             page.shows(part, shown)
         page.shows("#items", "text/html; a=<i>")
@@ -85,8 +45,8 @@ class KeyPage(TwoHosts):
         page.shows("#items pre", text)
         self.assertNotRegex(page.text("main"), "foreign|NaN|undefined|null|false")
         self.assertEqual(page.texts("section h2"), [
-            "Value", "Running and waiting requests", "Recent turns", "Items", "Messages in its outbox", "Messages from other keys", "Streams",
-            "Sockets", "Send a GET request with this key to the app", "Place on the ring"])
+            "Failed turns", "Value", "Running and waiting requests", "Send a request or a job", "Recent turns", "Items", "Jobs in its outbox",
+            "Jobs from other keys", "Streams", "Sockets", "Place on the ring"])
         page.enter("#outbox [aria-label^=Cancel]")
         page.shows("#question", text)
         self.assertEqual(page.too_wide(), [])
@@ -190,7 +150,7 @@ class KeyPage(TwoHosts):
         page.press(Keys.ARROW_DOWN, Keys.ENTER)
         page.shows("#outbox", "/charge")
         self.assertTrue(page.has_focus("#key-title"))
-        retry = "[aria-label='Retry message /charge to bank']"
+        retry = "[aria-label='Retry job /charge to bank']"
         self.tab_to(page, retry)
         self.turn("order:7", "changed", {"send": "audit", "path": "/later", "delay": "1h"})
         page.shows("#value", "changed")
@@ -200,7 +160,7 @@ class KeyPage(TwoHosts):
         page.press(Keys.ENTER)
         self.wait_for(page, "#outbox .pill", ["dead", "waiting"])
         self.assertTrue(page.has_focus("#outbox"))
-        self.tab_to(page, "[aria-label='Cancel message /receipt to mail']")
+        self.tab_to(page, "[aria-label='Cancel job /receipt to mail']")
         page.press(Keys.ENTER, Keys.TAB, Keys.ENTER)
         self.wait_for(page, "#outbox .pill", ["waiting"])
         self.assertTrue(page.has_focus("#outbox"))
@@ -214,7 +174,7 @@ class KeyPage(TwoHosts):
         self.turn("sender", "1", {"send": "k", "path": "/later", "delay": "1h"})
         page = Page(self, self.host, fragment="#key=k")
         for part, empty in (("#outbox", "is empty"), ("#incoming", "No other key")):
-            self.wait_for(page, f"{part} td button", ["Cancel"])
+            self.wait_for(page, f"{part} td button", ["Run now", "Cancel"])
             page.enter(f"{part} [aria-label^=Cancel]")
             page.enter("#confirm")
             page.shows(part, empty)
@@ -309,45 +269,59 @@ class KeyPage(TwoHosts):
               .observe(document, {subtree: true, childList: true});""")
         for self.status, word in ((500, "failing"), (402, "dead-lettered")):
             self.turn("k", word, {"send": "bank", "path": "/charge", "name": "charge"})
-            page.shows("#notices", f"message is {word}")
+            page.shows("#notices", f"job is {word}")
             page.browser.refresh()
-            page.shows("#notices", f"message is {word}")
+            page.shows("#notices", f"job is {word}")
             self.assertIs(page.run("return wasCalm"), False)
         page.command("Network.setBlockedURLs", urls=["*/v1/messages*"])
-        page.shows("#notices", "Could not check for failing messages")
+        page.shows("#notices", "Could not check for failing jobs")
 
     def test_the_role_read_changes_nothing_and_is_told_what_is_missing(self):
         tokens, public = self.folder / "tokens", free_port()  # a listener on the loopback would need no token
         tokens.touch(mode=0o600)
         tokens.write_text(f"read {'r' * 40}\napp {'a' * 40}\n", encoding="utf-8")
         self.begin("--api-token-file", tokens, "--listen-api", f"0.0.0.0:{public}")
-        self.status = 500
+        self.status, self.body = 500, b"secret reason"
         self.turn("k", "secret", {"send": "bank", "path": "/charge", "name": "charge"}, {"put": "secret item", "json": 1}, path="/pay")
+        self.assertEqual(self.host.get("/v1/route/k/broken", method="POST").status, 500)
         page = Page(self, types.SimpleNamespace(api_port=public), fragment="#key=k")
         page.shows("#token-dialog", "requires a token")
         page.press("r" * 40, Keys.ENTER)
         page.shows("#missing", "need the role app")
         page.shows("#turns", "POST /pay")
-        self.assertNotRegex(page.text("main"), "secret|No problems|Items")
-        self.assertEqual(page.texts("#keys-view button"), ["Send", "Look up"])
-        page.enter("#path")
-        page.shows("#status", "403")
-        for method, path in (("DELETE", "/v1/messages/k/charge"), ("POST", "/v1/messages/k/charge/retry"), ("DELETE", "/v1/state/k")):
+        page.shows("#failed", "POST /broken")
+        self.assertNotRegex(page.text("main"), "secret|bank|No problems|Items|Triggered|Effects")
+        self.assertEqual(page.texts("#keys-view :is(button, select, textarea)"), ["Look up"])
+        page.enter("#jobs-tab")
+        page.shows("#missing", "need the role app")
+        self.assertEqual(page.text("#jobs-view"), "")
+        page.enter("#ring-tab")
+        page.shows("#members", "alive")
+        self.assertEqual(page.texts("#members button"), [])
+        page.enter("#keys-tab")
+        for method, path in (("DELETE", "/v1/messages/k/charge"), ("POST", "/v1/messages/k/charge/retry"), ("DELETE", "/v1/state/k"),
+                             ("PUT", "/v1/state?key=k"), ("GET", "/v1/route/k/"), ("POST", "/v1/send/k/"), ("PUT", "/v1/pauses?queue=charge"),
+                             ("DELETE", "/v1/pauses/charge"), ("POST", "/v1/drain")):
             self.assertEqual(page.run("return send(arguments[1], {method: arguments[0]}).then(answer => answer.status)", method, path), 403)
-        page.shows("#notices", "1 message is failing", CENSUS + WAIT_SECONDS)
+        page.shows("#notices", "1 job is failing", CENSUS + WAIT_SECONDS)
         page.enter("#other-token")
         page.press("a" * 40, Keys.ENTER)
         page.shows("#value", "secret")
         page.shows("#items", "secret item")
         page.shows("#outbox", "Retry")
+        page.shows("#failed", "secret reason")
         self.assertEqual(page.text("#missing"), "")
 
-    @unittest.skipUnless(os.environ.get("RINGSIDE_SCREENSHOTS"), "RINGSIDE_SCREENSHOTS names no folder")
+    @needs_screenshots
     def test_the_pictures_of_the_guide(self):
         self.begin(names=["app1", "app2", "app3"])
+        self.body = b"card declined: insufficient funds"
         key = "order:1042"
         order = {"customer": "user:eve", "status": "open", "items": [{"name": "tea", "count": 2}], "total": 12.5}
-        self.turn(key, json.dumps(order), path="/items/tea")
+        self.status = 200
+        self.turn("cart:eve", None, {"send": key, "path": "/create"})
+        self.wait_for_messages()
+        self.status = 402
         first = self.owner(key)
         self.host = next(host for host in self.cluster.hosts if host is not first)
         self.assertLess(first.get("/v1/drain", method="POST").status, 300)
@@ -356,12 +330,7 @@ class KeyPage(TwoHosts):
                   {"send": key, "path": "/remind", "delay": "24h"}, path="/checkout")
         self.assertLess(first.get("/v1/drain", method="DELETE").status, 300)
         self.cluster.wait_agreed()
-        self.turn(key, None, path="/status", method="GET")
         page = Page(self, self.host, width=1200, fragment=f"#key={key}")
-        for part, text in (("#value", "placed"), ("#turns", "/status"), ("#outbox", "dead")):
+        for part, text in (("#value", "placed"), ("#turns", "/checkout"), ("#outbox", "dead")):
             page.shows(part, text)
-        height = page.run("document.activeElement.blur(); return document.querySelector('#incoming').offsetTop - 1")
-        page.command("Emulation.setDeviceMetricsOverride", width=1200, height=height, deviceScaleFactor=1, mobile=False)
-        picture = pathlib.Path(os.environ["RINGSIDE_SCREENSHOTS"]) / "page-key.png"
-        page.picture(picture)
-        self.assertLess(picture.stat().st_size, PICTURE_BYTES)
+        self.save_picture(page, "page-key.png", "#outbox")
