@@ -72,7 +72,7 @@ class JobsTab(PageCase):
     def test_a_stuck_queue_shows_its_limit_and_the_job_that_holds_it_up(self):
         over = threading.Event()
         self.addCleanup(over.set)
-        self.host = self.start_alone(lambda *_: over.wait() and ({}, b""), "--forward-timeout", "10m", *self.limit("{export: {concurrency: 1, rate: 100/1m}}"))
+        self.host = self.start_alone(lambda *_: over.wait() and ({}, b""), "--forward-timeout", "10m", *self.limit("[{match: export, concurrency: 1, rate: 100/1m}]"))
         self.send("stuck", "/export")
         self.wait_for_messages("running")
         for key in ("a", "b"):
@@ -164,7 +164,7 @@ class JobsTab(PageCase):
 
     @needs_screenshots
     def test_the_pictures_of_the_guide(self):
-        self.begin(*self.limit("{charge: {concurrency: 10}, email: {rate: 100/1m}}"), names=["app1", "app2", "app3"])
+        self.begin(*self.limit("[{match: charge, concurrency: 10}, {match: email, rate: 100/1m}]"), names=["app1", "app2", "app3"])
         self.body = b'{"error": "card declined: insufficient funds"}'
         for number in range(1040, 1043):
             self.turn(f"order:{number}", "placed", {"send": f"account:{number % 7}", "path": "/charge"})
