@@ -92,7 +92,7 @@ class JobsTab(PageCase):
     def test_queues_and_paths_are_paused_and_resumed(self):
         self.begin()
         queue = "<i>a+b&c"
-        for target in ("/%3Ci%3E/<i>*", "?queue=tenant:*"):
+        for target in ("/%3Ci%3E/*", "/<i>", "?queue=tenant:*"):
             self.pause(target)
         self.send("k", "/later", queue=queue, delay="1h")
         self.send("k", "/later", queue="tenant:ann", delay="1h")
@@ -105,11 +105,14 @@ class JobsTab(PageCase):
         self.wait_for(page, "#queues td button", ["Resume"])
         self.assertCountEqual(self.host.get("/v1/pauses").json()["queues"], [queue, "tenant:*"])
         page.enter("#queues td button")
-        for left in (["/%3Ci%3E/<i>*", "tenant:*"], ["tenant:*"]):
-            self.wait_for(page, "#pauses a", left)
-            page.enter("#pauses td button")
+        self.wait_for(page, "#pauses a", ["/%3Ci%3E/*", "/<i>", "tenant:*"])
+        page.enter("[aria-label='Resume path /<i>']")
+        page.shows("#pauses .outcome", "Use ringside messages --resume")
+        for pause in ("path /%3Ci%3E/*", "queue tenant:*"):
+            page.enter(f"[aria-label='Resume {pause}']")
         self.wait_for(page, "#queues .pill", ["active", "active"])
-        self.assertEqual(self.host.get("/v1/pauses").json(), {"paths": [], "queues": []})
+        self.wait_for(page, "#pauses a", ["/<i>"])
+        self.assertEqual(self.host.get("/v1/pauses").json(), {"paths": ["/<i>"], "queues": []})
 
     def test_schedules_show_their_next_run_and_run_now(self):
         self.begin()

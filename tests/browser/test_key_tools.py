@@ -21,8 +21,8 @@ class Turns(PageCase):
         self.begin(names="ab")
         self.status, sender, receiver = 200, f"{LONG_MARKUP}&job=1", "<i>bank"
         self.turn(sender, "1", {"send": receiver, "path": "/earlier"}, path="/first")
-        self.turn(sender, "2", {"send": receiver, "path": "/<i>charge"}, {"send": "mail", "path": "/later", "delay": "1h"}, {"send": "k" * 4000, "path": "/long"},
-                  {"put": "<i>item", "json": 1}, {"append": "<i>log", "json": 1}, path="/checkout")
+        self.turn(sender, "2", {"send": receiver, "path": "/<i>charge"}, {"send": "mail", "path": "/later", "delay": "1h"},
+                  {"put": "<i>item", "json": 1}, {"append": "<i>log", "json": 1}, {"send": "k" * 2000, "path": "/long"}, path="/checkout")
         self.wait_for_messages("waiting")
         page = Page(self, self.host, width=PHONE, fragment=f"#key={quote(sender, safe='')}")
         for effect in (f"send /<i>charge to {receiver}", "put item <i>item", "append to <i>log", "kkk…", "client"):
@@ -79,6 +79,8 @@ class Turns(PageCase):
         page.shows("#notices", "An alarm is overdue, so its handler may be failing. See <i>auction.")
         self.assert_only_text_and_no_overflow(page)
 
+        page.press("lob")
+        self.assertEqual(page.text("#failing-keys"), "", "it makes room for the matches")
         page.enter("#notices [href='#key=lobby']")
         page.shows("#failed", "socket message")
         row, = (row for row in page.texts("#failed tbody tr") if "socket message" in row)

@@ -6,7 +6,6 @@ import base64
 import json
 import os
 import pathlib
-import re
 import shutil
 import sys
 import threading
@@ -310,8 +309,7 @@ class Jobs(TwoHosts):
         for name in states:
             self.assertEqual(a.get(f"/v1/send/{name}/{name}", method="POST", timeout=WAIT_SECONDS).status, 202)
         page.shows("#notices", "1 message is dead", CENSUS + WAIT_SECONDS)
-        warnings = re.findall(r"(?m)^(.*?) `.*\((messages_\w+)\)\. See the Jobs tab\.$", page.text("#notices"))
-        self.assertCountEqual(warnings, [("1 message is dead-lettered; see", "messages_dead"), ("messages to /paused are paused; resume them with", "messages_paused")])
+        self.assertCountEqual(page.texts("#notices li"), ["1 message is dead-lettered. See the Jobs tab.", "Messages to /paused are paused. See the Jobs tab."])
         self.assertNotIn("good", page.banner())
         wait_until(lambda: page.texts("#messages .pill") == states,
                    WAIT_SECONDS, "the list shows each state")
