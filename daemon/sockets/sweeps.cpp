@@ -15,10 +15,12 @@ ProcessWatch::LifeSigns life_signs_of(ProcessId process, std::span<const ownersh
   const std::string id = std::to_string(process);
   const auto lease = std::ranges::find(leases, id, &ownership::Presence::id);
   if (lease == leases.end()) {
+    // With `ring.identity: address`, members don't gossip their process ids, so any running one may be this process.
     // A member that exits removes its own lease, so the lease of one that is gone won't come back.
-    const auto member = std::ranges::find(view.members, id, &api::MemberView::process);
-    return {.process = process,
-            .is_heard = member != view.members.end() && api::is_running_peer(*member) && !member->gone};
+    const auto may_be_it = [&](const api::MemberView& member) {
+      return (member.process == id || member.process.empty()) && api::is_running_peer(member) && !member.gone;
+    };
+    return {.process = process, .is_heard = std::ranges::any_of(view.members, may_be_it)};
   }
   if (lease->cluster != view.cluster) return {.process = process, .beat = lease->beat, .is_foreign = true};
   const api::MemberView* const member = api::member_at(view, lease->address);

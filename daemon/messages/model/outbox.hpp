@@ -119,7 +119,7 @@ class Outbox final : public keys::Part {
   [[nodiscard]] std::string_view only_queue() const {
     return has_one_queue_ ? messages.front()->queue : std::string_view();
   }
-  // Whether there are many resident messages, and all are ordinary jobs in one queue that haven't failed, each for another
+  // Whether there are many resident messages, and all are ordinary jobs in one queue that haven't failed, each for a different
   // receiver. They are then all ready and sorted by their due times, so a search needn't look at each one.
   [[nodiscard]] bool is_fan_out() const { return !fan_out_receivers_.empty(); }
   // Whether a message of a fan-out may be for this key. Requires is_fan_out().

@@ -304,4 +304,25 @@ TEST_CASE("a pause is for a whole path without its query, or for a prefix") {
   }
 }
 
+TEST_CASE("an outbox is only a fan-out if all of its messages are plain jobs for different receivers") {
+  using Edit = std::function<void(messages::Message&)>;
+  const auto is_fan_out = [](const Edit& edit_last) {
+    std::vector<messages::Message> all;
+    for (char letter = 'a'; letter <= 'z'; ++letter)
+      all.push_back(message(letter, [letter](messages::Message& made) {
+        made.receiver = {letter};
+        made.queue = "q";
+      }));
+    edit_last(all.back());
+    return outbox_of(all)->is_fan_out();
+  };
+  CHECK(is_fan_out([](messages::Message&) {}));
+  CHECK_FALSE(is_fan_out([](messages::Message& last) { last.receiver = "a"; }));
+  CHECK_FALSE(is_fan_out([](messages::Message& last) { last.queue = "other"; }));
+  CHECK_FALSE(is_fan_out([](messages::Message& last) { last.name = "named"; }));
+  CHECK_FALSE(is_fan_out([](messages::Message& last) { last.keeps_order = false; }));
+  CHECK_FALSE(is_fan_out([](messages::Message& last) { last.failures = 1; }));
+  CHECK_FALSE(is_fan_out([](messages::Message& last) { last.due = now - 1s; }));
+}
+
 }  // namespace ringside::outbox_test

@@ -522,6 +522,11 @@ TEST_CASE("removing the lease of a running process doesn't make it dead any soon
     CHECK(death_if_back_at(18) == -1);
     CHECK(death_if_back_at(60) == 18);
   }
+  SECTION("if gossip hears it, but has no process ids") {
+    member.process.clear();
+    CHECK(death_if_back_at(18) == -1);
+    CHECK(death_if_back_at(60) == 18);
+  }
   SECTION("if gossip gives up on it for a moment") {
     CHECK(death_if_back_at(18, [&](int now) {
             member.status = now == 16 ? ringpop::Status::faulty : ringpop::Status::alive;
