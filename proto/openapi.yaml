@@ -1150,6 +1150,18 @@ paths:
       responses:
         "204": {description: Erased at every member that responded}
         "400": {$ref: "#/components/responses/problem"}
+  /v1/failed-turns:
+    get:
+      tags: [operation]
+      summary: List the newest failed requests, alarms and socket events of all keys
+      description: >-
+        Asks every member for the failed turns that it has in memory, and returns up to 50, newest first. At most four
+        have the same path and status. Failed jobs are at /v1/failures instead. This call needs the role app.
+      responses:
+        "200":
+          description: The failed turns, each with its `key`
+          content: {application/json: {schema: {$ref: "#/components/schemas/FailedTurns"}}}
+        "400": {$ref: "#/components/responses/problem"}
   /v1/ring:
     get:
       tags: [ring]
@@ -2206,6 +2218,16 @@ components:
         response: {type: string, description: "if it failed: the first 512 bytes of the app's response, or the detail of ringside's error"}
         count: {type: integer, minimum: 1, description: "only in `failed_turns`: how many turns failed in this way. The other fields describe the last one"}
         first_at: {type: string, format: date-time, description: "only in `failed_turns`: when the first of them ended"}
+        key: {type: string, description: only from /v1/failed-turns}
+        key_encoding: {$ref: "#/components/schemas/KeyEncoding"}
+        key_truncated: {type: boolean, enum: [true]}
+    FailedTurns:
+      type: object
+      additionalProperties: false
+      required: [failed_turns, silent]
+      properties:
+        failed_turns: {type: array, items: {$ref: "#/components/schemas/RecentTurn"}}
+        silent: {type: array, items: {type: string}, description: names of the members that did not respond}
     TurnLink:
       type: object
       description: A turn's trigger, or one of its effects

@@ -89,11 +89,12 @@ class Admin {
   // Joins the cluster of `peers`, which are written like the items of join.seeds.
   virtual void join(const std::vector<std::string>& peers, Reply) = 0;
   // These commands query the other members. In order, they serve GET /v1/partitions, /v1/cluster,
-  // /v1/owners/{key}, /v1/keys/{key} and /v1/lookup/{key}?at=, and the /v1/keyring endpoints.
+  // /v1/owners/{key}, /v1/keys/{key}, /v1/failed-turns and /v1/lookup/{key}?at=, and the /v1/keyring endpoints.
   virtual void find_partitions(Reply) = 0;
   virtual void report_cluster(Reply) = 0;
   virtual void ask_owners(const std::string& key, Reply) = 0;
   virtual void inspect_key(const std::string& key, bool with_details, Reply) = 0;
+  virtual void list_failed_turns(Reply) = 0;
   virtual void find_past_owner(const std::string& key, WallTime at, Reply) = 0;
   virtual void change_keyring(const KeyringCommand&, Reply) = 0;
   // Removes the details of these keys' recent turns from all members that respond. Part of erasing a key.

@@ -100,7 +100,8 @@ POST /v1/effects              add a JSON array of effects to the turn of Ringsid
       R"(POST /v1/scatter              send a request to many apps at once: {"path": "/online", "timeout": "5s"}
 GET  /v1/lookup/{key}         find a key's owner (?n=3, ?explain=true, ?at=10m; also ?key=, and POST {"keys": [..]})
 GET  /v1/owners/{key}         ask every member who owns the key
-GET  /v1/keys/{key}           inspect a key: its queue, running request, alarm and pinned member
+GET  /v1/keys/{key}           inspect a key: its queue, recent and failed turns, alarm and pinned member
+GET  /v1/failed-turns         list the newest failed requests, alarms and socket events of all keys
 GET  /v1/ring                 show the ring (?points=true)
 GET  /v1/ring/ranges          list the hash ranges that this node owns (?node=NAME)
 POST /v1/ring/plan            preview which keys would move: {"add": [{"name": "d"}], "remove": ["b"]}
@@ -159,6 +160,7 @@ constexpr Route routes[] = {
     {.path = "/v1/owners", .get = owners_page},
     {.path = "/v1/keys/", .get = key_page},
     {.path = "/v1/keys", .get = key_page, .erase = erase_turn_details, .to_write = Role::app},
+    {.path = "/v1/failed-turns", .get = failed_turns_page, .to_read = Role::app},
     {.path = "/v1/ring", .get = ring_page, .polled = true},
     {.path = "/v1/ring/ranges", .get = ranges_page, .polled = true},
     {.path = "/v1/ring/plan", .post = plan_page, .to_write = Role::read},  // this POST changes nothing

@@ -68,19 +68,29 @@ void append_objects(std::vector<Json>& all, const Json& list) {
     if (each.is_object()) all.push_back(each);
 }
 
+const std::string& name_of_sender(const View& view, const MemberReport& report) {
+  const MemberView* const member = member_at(view, report.address);
+  return member == nullptr ? report.address : member->name;
+}
+
 std::string timestamp_of(const KeyInquiry& inquiry, Instant time) {
   const auto& [steady, wall] = inquiry.clocks;
   return rfc3339(wall - std::chrono::floor<Millis>(steady - time));
 }
 
+std::string_view whole_characters_of(std::string_view field) {
+  return obs::TurnLinks::may_be_truncated(field) ? without_split_character(field) : field;
+}
+
+void put_truncated_key(Json& json, std::string_view key) {
+  put_key(json, whole_characters_of(key));
+  if (obs::TurnLinks::may_be_truncated(key)) json["key_truncated"] = true;
+}
+
 Json link_json(const obs::TurnLink& link) {
-  const auto shown = [](std::string_view field) {
-    return obs::TurnLinks::may_be_truncated(field) ? without_split_character(field) : field;
-  };
   Json json{{"kind", link.kind}};
-  if (!link.key.empty()) put_key(json, shown(link.key));
-  if (obs::TurnLinks::may_be_truncated(link.key)) json["key_truncated"] = true;
-  if (!link.name.empty()) json["name"] = shown(link.name);
+  if (!link.key.empty()) put_truncated_key(json, link.key);
+  if (!link.name.empty()) json["name"] = whole_characters_of(link.name);
   if (!link.id.empty()) json["id"] = link.id;
   return json;
 }
@@ -141,8 +151,9 @@ Json turns_json(const View& view, const KeyInquiry& inquiry) {
 }
 
 // Returns the most recent failures, newest first. Each worker has counted its own, so one member may have several
-// entries for the same failure, which are merged here.
-Json newest_failures(std::vector<Json> failures) {
+// entries for the same failure, which are merged here. Only a few entries may differ in nothing but their key, member
+// or response, so that one widespread failure doesn't hide the others.
+Json newest_failures(std::vector<Json> failures, std::size_t most) {
   sort_newest_first(failures);
   Json newest = Json::array();
   for (Json& failure : failures) {
@@ -153,12 +164,13 @@ Json newest_failures(std::vector<Json> failures) {
     const auto is_variant = [&](const Json& each) {
       return agrees_in(each, {"kind", "method", "path", "status", "error"});
     };
-    const auto same = std::ranges::find_if(
-        newest, [&](const Json& each) { return is_variant(each) && agrees_in(each, {"node", "response"}); });
+    const auto same = std::ranges::find_if(newest, [&](const Json& each) {
+      return is_variant(each) && agrees_in(each, {"key", "node", "response"});
+    });
     if (same != newest.end()) {
       (*same)["count"] = count_at(*same, "count") + count_at(failure, "count");
       (*same)["first_at"] = std::min(text_at(*same, "first_at"), text_at(failure, "first_at"));
-    } else if (newest.size() < limits::key_failures &&
+    } else if (newest.size() < most &&
                std::cmp_less(std::ranges::count_if(newest, is_variant), limits::failure_variants)) {
       newest.push_back(std::move(failure));
     }
@@ -172,8 +184,10 @@ Json failed_turns_json(const View& view, const KeyInquiry& inquiry) {
     Json& json = failures.emplace_back(turn_json(view, inquiry, each.last));
     json["count"] = each.count;
     json["first_at"] = timestamp_of(inquiry, each.first_ended);
+    if (inquiry.key.empty()) put_truncated_key(json, each.last.details.key);
   }
-  return newest_failures(std::move(failures));
+  return newest_failures(std::move(failures),
+                         inquiry.key.empty() ? limits::failures_shown : limits::key_failures);
 }
 
 }  // namespace
@@ -245,14 +259,29 @@ std::string key_report(const View& view, const Stats& stats) {
                {"failed_turns", failed_turns_json(view, *stats.inquiry)}});
 }
 
+std::string failed_turns_report(const View& view, const Stats& stats) {
+  return dump({{"failed_turns", failed_turns_json(view, *stats.inquiry)}});
+}
+
+Response failed_turns_answer(const View& view, std::span<const MemberReport> all) {
+  Json silent = Json::array();
+  std::vector<Json> failures;
+  for (const MemberReport& each : all) {
+    const Json report = parse_json(each.report.value_or(""));
+    if (!report.is_object()) silent.push_back(name_of_sender(view, each));
+    append_objects(failures, field_of(report, "failed_turns"));
+  }
+  return json_response({{"failed_turns", newest_failures(std::move(failures), limits::failures_shown)},
+                        {"silent", std::move(silent)}});
+}
+
 Response key_answer(const View& view, const KeyReportRequest& question,
                     const Result<WallTime, std::string>& alarm, std::span<const MemberReport> all) {
   const std::string& key = question.key;
   Json holder, silent = Json::array();
   std::vector<Json> reports, requests, turns, failures;
   for (const MemberReport& each : all) {
-    const MemberView* const member = member_at(view, each.address);
-    const std::string& name = member == nullptr ? each.address : member->name;
+    const std::string& name = name_of_sender(view, each);
     const Json& report = reports.emplace_back(parse_json(each.report.value_or("")));
     if (!report.is_object()) silent.push_back(name);
     if (field_of(report, "holds") == true) holder = name;
@@ -280,7 +309,7 @@ Response key_answer(const View& view, const KeyReportRequest& question,
                {"recent", loads.empty() ? Json() : loads.front()},
                {"requests", requests},
                {"turns", newest_turns(std::move(turns))},
-               {"failed_turns", newest_failures(std::move(failures))},
+               {"failed_turns", newest_failures(std::move(failures), limits::key_failures)},
                {"details", question.has_details},
                {"silent", std::move(silent)}});
   if (!alarm) body["alarm_error"] = alarm.error();

@@ -35,7 +35,7 @@ struct OpenRequest {
 
 // A query about one key. It is passed from worker to worker, and each adds what it knows.
 struct KeyInquiry {
-  std::string key;
+  std::string key;  // empty: the query is for the newest failed turns of all keys
   // The key is bound to this member, as an active actor or because a route with `pin` keeps it here.
   bool is_held = false;
   std::vector<OpenRequest> requests{};  // up to limits::key_requests_shown oldest per worker

@@ -254,6 +254,11 @@ Response key_page(const Call& call) {
   return admin_command(&Admin::inspect_key, *key, call.request.role >= Role::app);
 }
 
+Response failed_turns_page(const Call& call) {
+  if (const auto refusal = refuse_other_parameters(call.query, {})) return render(*refusal);
+  return admin_command(&Admin::list_failed_turns);
+}
+
 Response erase_turn_details(const Call& call) {
   if (const auto refusal = refuse_other_parameters(call.query, {"prefix"})) return render(*refusal);
   const std::string_view prefix = call.query.get("prefix").value_or("");

@@ -28,6 +28,7 @@ Response lookup_many(const Call&);         // POST /v1/lookup
 Response owners_page(const Call&);         // GET /v1/owners/{key}, or ?key=
 Response key_page(const Call&);            // GET /v1/keys/{key}, or ?key=
 Response erase_turn_details(const Call&);  // DELETE /v1/keys?prefix=
+Response failed_turns_page(const Call&);
 Response ring_page(const Call&);
 Response ranges_page(const Call&);
 Response plan_page(const Call&);

@@ -55,6 +55,12 @@ inline constexpr std::string_view key_endpoint = "/key";
 // After erasing a key, its owner calls this endpoint of the other members, which then erase its obs::TurnDetails.
 inline constexpr std::string_view erased_key_endpoint = "/erased-key";
 
+// For GET /v1/failed-turns, a node asks the other members for their failed_turns_report() at this endpoint.
+inline constexpr std::string_view failed_turns_endpoint = "/failed-turns";
+// Returns the failed turns in Stats::inquiry, which must be a query for all keys, as JSON.
+[[nodiscard]] std::string failed_turns_report(const View&, const Stats&);
+[[nodiscard]] Response failed_turns_answer(const View&, std::span<const MemberReport>);
+
 // The body of a call to key_endpoint, erased_key_endpoint or past_owner_endpoint.
 struct KeyReportRequest {
   std::string key;

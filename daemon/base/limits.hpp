@@ -324,6 +324,7 @@ inline constexpr std::size_t key_turns = 32;
 inline constexpr std::size_t turn_groups = 512;
 inline constexpr std::size_t key_failures = 16;     // distinct failed turns kept for a key
 inline constexpr std::size_t failure_variants = 4;  // most of them that differ only in their responses
+inline constexpr std::size_t failures_shown = 50;   // most failed turns that are listed for all keys together
 inline constexpr std::size_t failure_groups = 256;  // hash buckets per worker, each with key_failures entries
 inline constexpr std::size_t turn_links_bytes = 768;       // memory for a turn's trigger, and for its effects
 inline constexpr std::size_t turn_link_field_bytes = 200;  // a longer key or name in them is truncated

@@ -307,6 +307,8 @@ count failing and dead-lettered messages by queue and cause
 
 Shows the largest groups first, each with its newest message and the start of your app's response to it. Once you've fixed
 a cause, retry its messages with `ringside messages --queue QUEUE --cause TEXT --retry-all`.
+
+      --turns                 instead, list the newest failed requests, alarms and socket events of all keys
 )"},
 
     Command{.run = status,

@@ -207,6 +207,8 @@ void schedules(const Context& cli) {
 }
 
 void failures(const Context& cli) {
+  if (cli.has("--turns"))
+    return void(show(cli, {"/v1/failed-turns"}, "failed_turns", render_newest_failed_turns));
   show(cli, {"/v1/failures"}, "failures", render_failures);
 }
 

@@ -159,15 +159,17 @@ std::string cause_with_response(const Json& message) {
 }
 
 std::string render_failed_turns(const Json& turns) {
-  return table_of(turns, {{"LAST", "at"},
-                          {"COUNT", "count"},
-                          {"KIND", "kind"},
-                          {"PATH", "path"},
-                          {"STATUS", turn_status},
-                          {"NODE", "node"},
-                          {"REQUEST ID", "request_id"},
-                          {"TRIGGER", turn_trigger},
-                          {"RESPONSE", [](const Json& turn) { return response_line(turn); }}});
+  std::vector<Column> columns({{"LAST", "at"},
+                               {"COUNT", "count"},
+                               {"KIND", "kind"},
+                               {"PATH", "path"},
+                               {"STATUS", turn_status},
+                               {"NODE", "node"},
+                               {"REQUEST ID", "request_id"},
+                               {"TRIGGER", turn_trigger},
+                               {"RESPONSE", [](const Json& turn) { return response_line(turn); }}});
+  if (!turns.empty() && turns.front().contains("key")) columns.insert(columns.begin(), {"KEY", "key"});
+  return table_of(turns, columns);
 }
 
 std::string render_turns(const Json& turns) {
@@ -331,6 +333,12 @@ std::string render_failures(const Json& json) {
                     })},
                    {"RESPONSE", of_example([](const Json& each) { return response_line(each); })}}) +
          (json.at("incomplete") == true ? "only the largest groups are shown\n" : "");
+}
+
+std::string render_newest_failed_turns(const Json& json) {
+  const Json& silent = json.at("silent");
+  return render_failed_turns(json.at("failed_turns")) +
+         (silent.empty() ? "" : "no answer from " + printable(join_or_default(silent, "")) + "\n");
 }
 
 std::string render_inspection(const Json& json, std::span<const InspectedList> of_features) {

@@ -21,8 +21,9 @@ namespace ringside::cli {
 // These two render the array `messages` of GET /v1/messages as a table.
 [[nodiscard]] std::string render_messages(const Json&);
 [[nodiscard]] std::string render_schedules(const Json&);
-[[nodiscard]] std::string render_failures(const Json&);        // GET /v1/failures
-[[nodiscard]] std::string render_slow_keys(const Json& keys);  // `slow_keys` of GET /v1/cluster
+[[nodiscard]] std::string render_failures(const Json&);             // GET /v1/failures
+[[nodiscard]] std::string render_newest_failed_turns(const Json&);  // GET /v1/failed-turns
+[[nodiscard]] std::string render_slow_keys(const Json& keys);       // `slow_keys` of GET /v1/cluster
 // Renders a warning for each member in GET /v1/cluster where a request has waited at least limits::long_wait.
 [[nodiscard]] std::string render_long_waits(const Json& cluster);
 [[nodiscard]] std::string render_ring(const Json& ring);

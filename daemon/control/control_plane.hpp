@@ -258,6 +258,8 @@ class ControlPlane final : api::Admin, ControlState {
   void inspect_key(const std::string& key, bool with_details, api::Reply) override;
   void erase_turn_details(const obs::ErasedKeys&, api::Reply) override;
   void report_key(const api::KeyReportRequest&, std::function<void(std::string)> done);
+  void list_failed_turns(api::Reply) override;
+  void report_failed_turns(std::function<void(std::string)> done);
   void find_past_owner(const std::string& key, WallTime at, api::Reply) override;
   void receive_key_question(const net::IncomingCall&);
 

@@ -1,5 +1,5 @@
-// Calls about a single key that involve the other members: what the key is doing now, who owned it in the past,
-// and erasing what they remember of its turns.
+// Calls about keys that involve the other members: what a key is doing now, who owned it in the past, which turns
+// have failed, and erasing what the members remember of those turns.
 #include <boost/asio/steady_timer.hpp>
 
 #include "daemon/api/ring_history.hpp"
@@ -58,6 +58,21 @@ void ControlPlane::report_key(const api::KeyReportRequest& question, std::functi
   workers_.inquire({.key = question.key, .has_details = question.has_details},
                    [this, done = std::move(done)](const std::shared_ptr<const api::Stats>& stats) {
                      post([this, stats, done] { done(api::key_report(*view, *stats)); });
+                   });
+}
+
+void ControlPlane::list_failed_turns(api::Reply reply) {
+  report_failed_turns([this, reply = std::move(reply)](std::string own_report) {
+    query_ringside_members(
+        api::failed_turns_endpoint, "", std::move(own_report),
+        [reply, shown = view](const auto& all) { reply(api::failed_turns_answer(*shown, all)); });
+  });
+}
+
+void ControlPlane::report_failed_turns(std::function<void(std::string)> done) {
+  workers_.inquire({.key = "", .has_details = true},
+                   [this, done = std::move(done)](const std::shared_ptr<const api::Stats>& stats) {
+                     post([this, stats, done] { done(api::failed_turns_report(*view, *stats)); });
                    });
 }
 

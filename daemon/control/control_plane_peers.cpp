@@ -73,10 +73,11 @@ void ControlPlane::dispatch(net::IncomingCall call) {
     if (request.arg1 == api::key_endpoint || request.arg1 == api::erased_key_endpoint ||
         request.arg1 == api::past_owner_endpoint)
       return receive_key_question(call);
-    if (request.arg1 == api::report_endpoint)
-      return report([responder = call.responder](std::string own_report) {
-        responder.answer(0, std::move(own_report));
-      });
+    const auto send_report = [responder = call.responder](std::string own_report) {
+      responder.answer(0, std::move(own_report));
+    };
+    if (request.arg1 == api::report_endpoint) return report(send_report);
+    if (request.arg1 == api::failed_turns_endpoint) return report_failed_turns(send_report);
   }
   call.responder.fail(tchannel::ErrorCode::bad_request, "no handler for service \"" + request.service +
                                                             "\" and method \"" + request.arg1 + "\"");

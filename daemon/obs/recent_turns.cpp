@@ -1,5 +1,6 @@
 #include "daemon/obs/recent_turns.hpp"
 
+#include <map>
 #include <span>
 #include <tuple>
 #include <utility>
@@ -49,6 +50,21 @@ void RecentTurns::collect(std::string_view key, std::vector<FailedTurns>& out) c
   const std::size_t hash = hash_of(key);
   for (const FailureEntry& each : failure_groups_[hash % limits::failure_groups])
     if (each.hash == hash) out.push_back(each.turns);
+}
+
+void RecentTurns::collect_newest_failures(std::vector<FailedTurns>& out) const {
+  std::vector<const FailedTurns*> all;
+  for (const std::vector<FailureEntry>& group : failure_groups_)
+    for (const FailureEntry& each : group)
+      if (each.turns.last.kind != RequestKind::message && !each.turns.last.details.key.empty())
+        all.push_back(&each.turns);
+  std::ranges::sort(all, std::greater(), [](const FailedTurns* each) { return each->last.ended; });
+  std::map<decltype(kind_of_failure(RecentTurn())), std::size_t> variants;
+  std::size_t count = 0;
+  for (const FailedTurns* each : all)
+    if (++variants[kind_of_failure(each->last)] <= limits::failure_variants &&
+        ++count <= limits::failures_shown)
+      out.push_back(*each);
 }
 
 void RecentTurns::erase_details(const ErasedKeys& keys) {

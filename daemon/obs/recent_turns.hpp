@@ -99,6 +99,10 @@ class RecentTurns {
   void collect(std::string_view key, std::vector<RecentTurn>& out) const;
   void collect(std::string_view key, std::vector<FailedTurns>& out) const;
 
+  // Appends the newest failures of all keys, with a few variants of each. Messages are left out,
+  // because the store has their failures, and so are failures whose details were erased.
+  void collect_newest_failures(std::vector<FailedTurns>& out) const;
+
   // Removes the TurnDetails from all entries of these keys.
   void erase_details(const ErasedKeys&);
 

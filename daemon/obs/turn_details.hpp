@@ -76,7 +76,7 @@ class TurnLinks {
 };
 
 struct TurnDetails {
-  std::string key{};       // truncated to limits::turn_link_field_bytes, and only kept for ErasedKeys
+  std::string key{};       // truncated to limits::turn_link_field_bytes
   TurnLinks trigger{};     // exactly one link, or none after an erasure
   TurnLinks effects{};     // what the turn committed, apart from the key's value
   std::string response{};  // if the turn failed: the start of the error response

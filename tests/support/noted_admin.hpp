@@ -61,6 +61,7 @@ struct NotedAdmin final : api::Admin, api::Configuration {
     text = key;
     reply(note(with_details ? "inspect_key with details" : "inspect_key"));
   }
+  void list_failed_turns(api::Reply reply) override { reply(note("list_failed_turns")); }
   void erase_turn_details(const obs::ErasedKeys& keys, api::Reply reply) override {
     text = keys.text;
     reply(note("erase_turn_details"));

@@ -85,8 +85,12 @@ void Load::add_to(api::Stats& sum, Instant now) const {
       load_of(sum, slot.hash, slot.shown(), slot.bytes).times.add(slot.times);
   });
   if (sum.inquiry) {
-    recent_turns.collect(inquired_key, sum.inquiry->turns);
-    recent_turns.collect(inquired_key, sum.inquiry->failed_turns);
+    if (inquired_key.empty()) {
+      recent_turns.collect_newest_failures(sum.inquiry->failed_turns);
+    } else {
+      recent_turns.collect(inquired_key, sum.inquiry->turns);
+      recent_turns.collect(inquired_key, sum.inquiry->failed_turns);
+    }
     sum.inquiry->clocks = {Clock::now(), net::wall_now()};
   }
   std::size_t shown = 0;

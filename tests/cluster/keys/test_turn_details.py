@@ -125,6 +125,22 @@ class FailedTurns(HistorySteps, SharedMembersWithGateway):
         self.assertTrue(text.replace("\n", "").isprintable(), text)
 
 
+class FailedTurnsOfAllKeys(HistorySteps, OwnMembers):
+    def test_a_widespread_failure_does_not_hide_a_rare_one_and_jobs_and_erased_keys_are_left_out(self):
+        a, b = self.start("ab")
+        call(a, "POST", route(rare := self.key(b, fail("no such table")), "/rare"))
+        for _ in range(100):
+            call(a, "POST", route(self.key(handler=fail("payments: timeout")), "/pay"))
+        send(a, job := self.key(b, fail("sold out", 409)))
+        self.wait_failures(job)
+        call(a, "POST", route(erased := self.key(b, fail("Evelyn")), "/erased"))
+        self.failures(erased, 1)
+        call(a, "POST", f"/v1/state/{erased}?erase=true")
+        listed = self.documented("FailedTurns", call(a, "GET", "/v1/failed-turns").json())["failed_turns"]
+        self.assertEqual([each["path"] for each in listed], [*["/pay"] * KEPT_VARIANTS, "/rare"])
+        self.assertRegex(self.ringside("failures", "--turns"), f"\n{rare} .* /rare +500 +b .* no such table\n")
+
+
 class TriggersAndEffects(HistorySteps, SharedMembersWithGateway):
     def test_a_job_leads_from_the_turn_that_sent_it_to_the_turn_that_handled_it(self):
         order, account, warehouse = self.key(self.a), self.key(self.b), self.key(self.a)
@@ -273,5 +289,5 @@ class PersonalData(HistorySteps, OwnMembers):
         limited = seen_by(read)
         self.assertEqual((limited["details"], limited["turns"][0]["failed"]), (False, True))
         self.assertEqual(DETAILS & {*limited["turns"][0], *limited["failed_turns"][0]}, set())
-        for method, target in (("GET", "/v1/failures"), ("DELETE", "/v1/keys?prefix=k")):
+        for method, target in (("GET", "/v1/failures"), ("GET", "/v1/failed-turns"), ("DELETE", "/v1/keys?prefix=k")):
             self.assertEqual(call(self.a, method, target, Ringside_Token=read).status, 403)
