@@ -1,4 +1,5 @@
 """Shared by the tests of the page at /ui that need keys with state: an app that the test plays, and steps on the page."""
+import contextlib
 import json
 import os
 import pathlib
@@ -10,6 +11,7 @@ from test_page import MISSING, PICTURE_BYTES, WAIT_SECONDS, Keys  # first: it ex
 from keyed import TwoHosts, state
 from socket_case import ROUTES
 from support import free_port, wait_until
+from processes import Timeout
 
 PHONE = 360  # pixels
 needs_screenshots = unittest.skipUnless(os.environ.get("RINGSIDE_SCREENSHOTS"), "RINGSIDE_SCREENSHOTS names no folder")
@@ -51,7 +53,9 @@ class PageCase(TwoHosts):
                    WAIT_SECONDS, f"the messages are {states}")
 
     def wait_for(self, page, selector, texts):
-        wait_until(lambda: page.texts(selector) == texts, WAIT_SECONDS, f"{selector} shows {texts}")
+        with contextlib.suppress(Timeout):  # the failure below also says what the page shows instead
+            return wait_until(lambda: page.texts(selector) == texts, WAIT_SECONDS, f"{selector} shows {texts}")
+        self.fail(f"{selector} shows {page.texts(selector)}, not {texts}")
 
     def tab_to(self, page, selector):
         for _ in range(60):
