@@ -2,6 +2,8 @@
 
 With RINGSIDE_SCREENSHOTS=FOLDER one test also writes its picture in the guide: config/guide/images.
 """
+import contextlib
+import sqlite3
 import threading
 from urllib.parse import quote
 
@@ -10,7 +12,7 @@ import pytest
 from page_case import PHONE, PageCase, needs_screenshots  # first: it extends sys.path
 from test_page import MARKUP, WAIT_SECONDS, Keys, Page
 
-from stores import sql
+from stores import slice_of
 from support import wait_until
 
 
@@ -143,11 +145,13 @@ class JobsTab(PageCase):
             self.send(key, "/mail")
         self.send("zoe", "/sync", every="10h", delay="10h")
         self.wait_for_messages("dead", "dead", "dead", "waiting")
-        columns = "name, request, due, every, failures, failing_since, cause, queue, slice, number"
-        sql(self.folder, f"""WITH RECURSIVE numbers (n) AS (SELECT 100001 UNION ALL SELECT n + 1 FROM numbers WHERE n < 199999)
-                             INSERT INTO ringside_messages (key, receiver, id, {columns})
-                             SELECT 'order:' || n, 'bank', printf('%032x', n), {columns}
-                             FROM numbers, (SELECT * FROM ringside_messages WHERE key = 'a')""")
+        columns = "name, request, due, every, failures, failing_since, cause, queue, number"
+        with contextlib.closing(sqlite3.connect(self.folder / "state.db", timeout=WAIT_SECONDS)) as store, store:
+            store.create_function("slice_of", 1, slice_of)
+            store.execute(f"""WITH RECURSIVE numbers (n) AS (SELECT 100001 UNION ALL SELECT n + 1 FROM numbers WHERE n < 199999)
+                              INSERT INTO ringside_messages (key, slice, receiver, id, {columns})
+                              SELECT 'order:' || n, slice_of('order:' || n), 'bank', printf('%032x', n), {columns}
+                              FROM numbers, (SELECT * FROM ringside_messages WHERE key = 'a')""")
         page = Page(self, self.host, fragment="#jobs")
         for part, text in (("#causes", "100,000"), ("#causes", "card declined"), ("#queues", "100,000"), ("#schedules", "every 10h")):
             page.shows(part, text)
@@ -176,9 +180,6 @@ class JobsTab(PageCase):
         for number in range(12):
             self.send(f"user:{number}", "/email/receipt")
         self.wait_for_messages(*["dead"] * 3, *["failing"] * 12)
-        self.pause("?queue=export")
-        for tenant in ("acme", "globex"):
-            self.send(f"tenant:{tenant}", "/export")
         self.send("report:sales", "/report", cron="0 2 * * * Europe/Berlin", name="nightly")
         self.send("feed:prices", "/sync", every="15m", delay="15m")
         page = Page(self, self.host, width=1200, fragment="#jobs")

@@ -37,16 +37,16 @@ class KeyPage(PageCase):
         self.assertEqual(page.too_wide(), [])
         page.search(key)
         for part, shown in (("#value", f'"{MARKUP}": "{text}"'), ("#failed", "<i>sender"), ("#turns", f"POST {path}"),
-                            ("#turns", "socket open"), ("#outbox", path),
-                            ("#outbox", f"because {text}"), ("#incoming", "<i>sender"), ("#key-streams", "<i>log"), ("#sockets", text)):
+                            ("#turns", "socket open"), ("#outbox", path), ("#outbox", f"because {text}"),
+                            ("#incoming", "<i>sender"), ("#key-streams", "<i>log"), ("#sockets", text)):
             page.shows(part, shown)
         page.shows("#items", "text/html; a=<i>")
         page.enter("#items summary")
         page.shows("#items pre", text)
         self.assertNotRegex(page.text("main"), "foreign|NaN|undefined|null|false")
         self.assertEqual(page.texts("section h2"), [
-            "Failed turns", "Value", "Running and waiting requests", "Send a request or a job", "Recent turns", "Items", "Jobs in its outbox",
-            "Jobs from other keys", "Streams", "Sockets", "Place on the ring"])
+            "Failed turns", "Value", "Running and waiting requests", "Send a request or a job", "Recent turns", "Jobs in its outbox",
+            "Jobs from other keys", "Items", "Streams", "Sockets", "Place on the ring"])
         page.enter("#outbox [aria-label^=Cancel]")
         page.shows("#question", text)
         self.assertEqual(page.too_wide(), [])

@@ -1,6 +1,7 @@
 """The page at /ui as people use it, in Chromium. Needs Debian's packages chromium and chromium-driver.
 
-With RINGSIDE_SCREENSHOTS=FOLDER one test also writes the picture of the ring: config/guide/images. test_key_page.py has the view of one key.
+With RINGSIDE_SCREENSHOTS=FOLDER one test also writes the picture of the ring: config/guide/images. The other files here have the view of one key
+and the Jobs tab.
 """
 import base64
 import json
