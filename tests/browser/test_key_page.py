@@ -326,8 +326,7 @@ class KeyPage(PageCase):
         self.host = next(host for host in self.cluster.hosts if host is not first)
         self.assertLess(first.get("/v1/drain", method="POST").status, 300)
         wait_until(lambda: self.host.owner(key) != first.name, WAIT_SECONDS, "the key has moved")
-        self.turn(key, json.dumps(order | {"status": "placed"}), {"send": "account:eve", "path": "/charge", "json": 12.5},
-                  {"send": key, "path": "/remind", "delay": "24h"}, path="/checkout")
+        self.turn(key, json.dumps(order | {"status": "placed"}), {"send": "account:eve", "path": "/charge", "json": 12.5}, path="/checkout")
         self.assertLess(first.get("/v1/drain", method="DELETE").status, 300)
         self.cluster.wait_agreed()
         page = Page(self, self.host, width=1200, fragment=f"#key={key}")
