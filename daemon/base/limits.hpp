@@ -329,6 +329,7 @@ inline constexpr std::size_t failure_groups = 256;  // hash buckets per worker, 
 inline constexpr std::size_t turn_links_bytes = 768;       // memory for a turn's trigger, and for its effects
 inline constexpr std::size_t turn_link_field_bytes = 200;  // a longer key or name in them is truncated
 inline constexpr std::size_t error_response_bytes = 512;   // how much of an error response is kept
+inline constexpr auto error_response_time = 1s;  // how long to wait for that, if no client needs the response
 inline constexpr std::size_t problem_bytes =
     16 * 1024;                                         // most of a member's error that is read for its detail
 inline constexpr std::size_t key_requests_shown = 20;  // most open requests shown for a key, per member

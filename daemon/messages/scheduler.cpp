@@ -108,7 +108,8 @@ Delivery::Delivery(Scheduler& scheduler, worker::Context& context)
       scheduler_(scheduler),
       exchange_(context, *this),
       query_(context, [this](const api::Problem&) { finish(DueEnd::failed); }),
-      retry_timer_(context.timers, [this] { finish(DueEnd::postponed); }) {}
+      retry_timer_(context.timers, [this] { finish(DueEnd::postponed); }),
+      error_body_timer_(context.timers, [this] { give_up_on_error_body(); }) {}
 
 void Delivery::send(worker::OwnRequest request, std::function<void(const OwnResult&)> then,
                     std::string_view field) {
@@ -195,7 +196,15 @@ void Delivery::send_reply(const http::ResponseHead& head, bool end) {
   awaits_grpc_status_ = result_.end == OwnResult::End::done && worker::is_grpc(head.fields);
   if (awaits_grpc_status_) result_ = end ? result_of_grpc(worker::grpc_status_of(head, {})) : OwnResult{};
   if (!wanted_header_.empty()) result_.field = http::find(head.fields, wanted_header_).value_or("");
-  if (end) post_result();
+  if (end) return post_result();
+  if (result_.end == OwnResult::End::failed && !awaits_grpc_status_)
+    error_body_timer_.after(limits::error_response_time);
+}
+
+// The status has decided the result, so a body that stalls must not hold up the messages behind this one.
+void Delivery::give_up_on_error_body() {
+  post_result();
+  exchange_.leave();
 }
 
 void Delivery::send_reply_end(const http::Trailers& trailers) {
@@ -205,6 +214,7 @@ void Delivery::send_reply_end(const http::Trailers& trailers) {
 
 // Defers `on_result_`, which may send another request, because the exchange is still ending its response.
 void Delivery::post_result() {
+  error_body_timer_.cancel();
   if (result_.end == OwnResult::End::failed) result_.response = exchange_->error_response().text();
   boost::asio::post(scheduler_.context_.io,
                     [this] { std::exchange(on_result_, nullptr)(OwnResult(std::move(result_))); });

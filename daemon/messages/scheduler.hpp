@@ -65,7 +65,8 @@ class Delivery final : worker::Downstream {
   void send_reply_end(const http::Trailers&) override;
   void abort_reply() override { post_result(); }
   void more_body() override { exchange_.send_body(unsent_body_); }
-  void post_result();                          // schedules the call of `on_result_`
+  void post_result();  // schedules the call of `on_result_`
+  void give_up_on_error_body();
   void count_as_started();                     // for the rate of its queue
   [[nodiscard]] bool may_be_followed() const;  // whether other messages may start once its turn has ended
   void release_permit();
@@ -85,6 +86,7 @@ class Delivery final : worker::Downstream {
   worker::ExchangeHandle exchange_;
   worker::StoreQuery query_;                    // for refill_queue
   net::Timer retry_timer_;                      // pending while the receiver is busy
+  net::Timer error_body_timer_;                 // pending while the body of an error response is arriving
   std::unique_ptr<worker::OwnCall> turn_call_;  // set while it waits for its receiver without a permit
 };
 

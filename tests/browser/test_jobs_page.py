@@ -91,6 +91,11 @@ class JobsTab(PageCase):
         page.press("w")
         self.wait_for(page, "#jobs td:first-child", ["a", "b"])
 
+        page.enter("#jobs td:first-child a")
+        page.shows("#outbox", "See what is running in its queue")
+        page.enter("#outbox small a")
+        self.wait_for(page, "#jobs td:first-child", ["stuck"])
+
     def test_queues_and_paths_are_paused_and_resumed(self):
         self.begin()
         queue = "<i>a+b&c"

@@ -94,7 +94,9 @@ class HistoryStage final : public Stage {
   void add_history_entry() {
     const bool is_unchanged = result_.has_changed == false;
     if (request_.metadata.is_long_poll && is_unchanged) return;
-    const std::string_view target = request_.http().target;
+    // The rest of an API call's path can be personal data, such as an item's name. That belongs in its effects.
+    const bool has_endpoint_path = request_.endpoint != nullptr && !request_.endpoint->path.empty();
+    const std::string_view target = has_endpoint_path ? request_.endpoint->path : request_.http().target;
     obs::RecentTurn& turn = context_.load->recent_turns.add(request_.key, request_.is_read() && is_unchanged);
     turn.ended = Clock::now();
     turn.took = turn.ended - exchange_.started();
@@ -105,8 +107,9 @@ class HistoryStage final : public Stage {
     turn.path.assign(target.substr(0, target.find('?')));
     turn.request_id.assign(request_.metadata.request_id);
     // A request that was turned away isn't a failed turn, or an overload would displace the real failures.
-    turn.result.has_failed =
-        was_sent_to_app_ && (exchange_.error_response().has_failed() || !result_.error.empty());
+    // A response that is cut off only matters to a client, because a delivery has succeeded with its status.
+    const bool is_cut_off = !result_.error.empty() && !request_.is_delivery();
+    turn.result.has_failed = was_sent_to_app_ && (exchange_.error_response().has_failed() || is_cut_off);
     if (timing_.is_key_erased)
       turn.details = {};
     else

@@ -622,6 +622,10 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
     history_.record_response(response);
     if (exchange_.has_client()) return Next::go;
     if (!needs_discarded_body() || response.end || response.head.status == 101) return end_exchange();
+    if (!turn_lasts_for_body()) {
+      forwarding_.client_left(Clock::now() + limits::error_response_time);
+      exchange_.set_timer();
+    }
     timing_.enter(obs::Step::response);  // the stages above do not get this response
     exchange_.divert(this);
     return Next::stop;

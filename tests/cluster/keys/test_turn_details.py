@@ -24,6 +24,11 @@ def fail(body, status=500, **headers):
     return respond(status=status, body=body.encode() if isinstance(body, str) else body, **headers)
 
 
+def fail_and_stall(status):
+    """Returns a handler that begins its response, and never ends it."""
+    return respond(status=status, body=b"6\r\nno tea\r\n", Transfer_Encoding="chunked")
+
+
 class FailedTurns(HistorySteps, SharedMembersWithGateway):
     def response_to(self, handler):
         self.post(key := self.key(self.b, handler))
@@ -72,6 +77,21 @@ class FailedTurns(HistorySteps, SharedMembersWithGateway):
             self.turns(key, 0)
             hold.release()
             self.assertEqual(self.failures(key, 1)[0].get("response"), "payments: timeout")
+
+    def test_a_stalled_response_does_not_keep_a_request_whose_client_has_left(self):
+        key = self.key(self.a, hold := Hold(self, after=fail_and_stall(500)))
+        self.assertEqual(self.post(key, Ringside_Timeout="1s").status, 504)
+        hold.arrived()
+        hold.release()
+        self.assertEqual(self.failures(key, 1)[0]["response"], "no tea")
+
+    def test_a_job_whose_successful_response_is_cut_off_has_not_failed(self):
+        def cut_off(request):
+            request.connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\ndone")
+            return CRASH
+
+        send(self.a, key := self.key(self.b, cut_off))
+        self.assertEqual([turn.get("failed") for turn in self.turns(key, 2)], [None, None])
 
     def test_a_4xx_for_a_client_is_no_failure(self):
         self.post(key := self.key(self.b, fail("no such cart", 404)))
@@ -230,6 +250,12 @@ class PersonalData(HistorySteps, OwnMembers):
         self.assertEqual(self.details(key), set())
         self.assertEqual(self.failures(other, 1)[0]["response"], "kept")
         self.assertNotIn("Evelyn", "".join(host.daemon.log() for host in self.cluster.hosts))
+
+    def test_the_name_in_the_path_of_a_call_is_not_kept(self):
+        a, = self.start()
+        self.sent(send(a, key := self.key(), Ringside_Delay="1h", Ringside_Name="Evelyn"))
+        cancel(a, key, "Evelyn")
+        self.assert_turns(key, "path", ("/v1/send",), ("/v1/messages",))
 
     def test_a_handler_that_erases_its_own_key_leaves_no_details(self):
         a, = self.start()

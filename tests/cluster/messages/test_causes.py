@@ -5,7 +5,7 @@ import pytest
 
 from senders import OwnMembers, SharedMembers, SharedMembersOnServer, call, outcome, respond, retry, send
 from keys.test_key_history import CONTROLS, HistorySteps
-from keys.test_turn_details import KEPT_BYTES, fail
+from keys.test_turn_details import KEPT_BYTES, fail, fail_and_stall
 
 pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
 
@@ -41,6 +41,12 @@ class Causes(HistorySteps, SharedMembers):
             job = self.failed_job(respond({"send": "other", "path": "/in", "delay": "soon"}), owner, Ringside_Max_Attempts="1")
             self.assertEqual(job["cause"], "effect_refused")
             self.assertRegex(job["response"], "^[^{].*delay")
+
+    def test_an_error_response_that_never_ends_does_not_delay_the_result(self):
+        for owner in (self.a, self.b):
+            job = self.failed_job(fail_and_stall(400), owner)
+            self.assertEqual((job["state"], job["response"]), ("dead", "no tea"))
+            self.assertEqual(self.failures(job["receiver"], 1)[0]["response"], "no tea")
 
     def test_each_attempt_replaces_the_response(self):
         results = iter([(422, {}, b"first"), (422, {}, b"second"), 409])
