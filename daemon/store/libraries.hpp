@@ -23,7 +23,8 @@ namespace ringside::store {
   F(PQerrorMessage) F(PQfinish) F(PQflush) F(PQfreemem) F(PQgetResult) F(PQgetisnull) F(PQgetlength) \
   F(PQgetvalue) F(PQhost) F(PQisBusy) F(PQntuples) F(PQparameterStatus) F(PQresultErrorField) \
   F(PQresultStatus) F(PQsendPrepare) F(PQsendQueryParams) F(PQsendQueryPrepared) \
-  F(PQnfields) F(PQnotifies) F(PQsetNoticeProcessor) F(PQsetSingleRowMode) F(PQsetnonblocking) F(PQsocket) F(PQstatus)
+  F(PQnfields) F(PQnotifies) F(PQsetNoticeProcessor) F(PQsetSingleRowMode) F(PQsetnonblocking) F(PQsocket) F(PQstatus) \
+  F(PQgssEncInUse) F(PQsslInUse)
 // clang-format on
 
 #define RINGSIDE_POINTER(name) decltype(&::name) name;

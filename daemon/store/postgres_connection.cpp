@@ -436,17 +436,19 @@ bool PgConnection::receive_results(std::vector<PgRows>& into, const OnRows& on_s
 // KiB off the socket, but PQconsumeInput() may have room for only 8 KiB of it, and libpq doesn't tell us that
 // the rest is waiting. PostgreSQL's own records are small enough, but those of a TLS proxy are not. So we
 // consume input after every poll, even one that timed out, and keep the polls short after any activity
-// (decisions/0120).
+// (decisions/0120). An unencrypted connection can't hide any input, so it is spared those extra wake-ups.
 bool PgConnection::wait_for_result(Millis timeout) {
   PGconn* const to = connection_.get();
+  const bool may_hide_input = libpq()->PQsslInUse(to) != 0 || libpq()->PQgssEncInUse(to) != 0;
   for (Millis silent{};;) {
     const int unsent = libpq()->PQflush(to);
     if (unsent < 0) break;
     if (unsent == 0 && libpq()->PQisBusy(to) == 0) return true;
     const bool is_outdated = silent >= generation_check_interval && generation_ != endpoint_->generation();
     if (silent < timeout && !is_outdated) {
-      const Millis pause =
-          std::clamp(std::min(silent, timeout - silent), shortest_poll, generation_check_interval);
+      const Millis left = timeout - silent;
+      const Millis pause = std::clamp(may_hide_input ? std::min(silent, left) : left, shortest_poll,
+                                      generation_check_interval);
       pollfd socket{libpq()->PQsocket(to), static_cast<short>(unsent > 0 ? POLLIN | POLLOUT : POLLIN), 0};
       const int ready = ::poll(&socket, 1, static_cast<int>(pause.count()));
       silent = ready == 0 ? silent + pause : Millis();

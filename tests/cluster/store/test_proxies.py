@@ -31,6 +31,7 @@ int PQconsumeInput(void* connection) {
   return real("PQconsumeInput", connection);
 }
 int PQisBusy(void* connection) { return real("PQisBusy", connection) || withholds; }
+int PQsslInUse(void* connection) { return 1; }  // only encryption withholds input
 """
 
 
