@@ -273,7 +273,7 @@ ITEM_MUTATIONS = [
     ("a tombstone hides the items of its own commit", "../items/tables.cpp", "at->item.name, at->version)", "at->item.name, at->version - 1)"),
     ("a purge deletes items that are newer than its tombstone", "../items/tables.cpp", "calls.push_back({delete_hidden_rows, parameters});",
      'static const std::string all = "DELETE" + items_in_range + " AND $5 + $6 > 0";\ncalls.push_back({all, parameters});'),
-    ("an erasure does not wait for the purge", "../worker/state/state_call.cpp", "return tables->needs_purge;", "return tables == nullptr;"),
+    ("an erasure does not wait for the purge", "../worker/state/state_call.cpp", "if (std::ranges::none_of(context_.declarations->tables, &store::PartTables::needs_purge))", "if (erased_)"),
     ("a job from another key leaves its steps behind", "../steps/model/steps.cpp", "commit.request.is_delivery &&", "false &&"),
     ("recording a step deletes the job's earlier ones", "../steps/model/steps.cpp", "Steps::Usage& used =",
      "after->unstored.push_back({draft.version, draft.now, {step.job, {}, nullptr}});\nSteps::Usage& used ="),
