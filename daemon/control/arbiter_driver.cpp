@@ -67,11 +67,14 @@ void ArbiterDriver::with_arbiter(const std::function<void(ownership::LeaseArbite
 void ArbiterDriver::on_view() {
   if (!is_active_) return;
   const api::View& view = *plane_.view;
+  // A member that is drained before it is admitted counts as joined, so that it forwards requests. Its admission must go on
+  // all the same, because the drain may be cancelled, and because a lease would admit the other applicants that it knows.
+  const bool awaits_admission = plane_.store_seeds_ && !plane_.store_seeds_->obstacle().empty();
   ownership::GossipView next{.self = {.cluster = view.cluster,
                                       .name = view.name,
                                       .address = view.address,
                                       .ring = view.ring->checksum()},
-                             .has_joined = gossip_view_.has_joined || view.has_joined,
+                             .has_joined = gossip_view_.has_joined || (view.has_joined && !awaits_admission),
                              .isolated_since = plane_.node->isolated_since(),
                              .is_unanswered = plane_.node->is_unanswered(),
                              .lacks_report = view.lacks_report};

@@ -127,6 +127,25 @@ class Database(ScenarioTest):
         self.network.mend()
         self.form_cluster(hosts)
 
+    def test_a_drain_neither_admits_members_that_are_shut_out_nor_keeps_them_out_for_good(self):
+        *newcomers, running = hosts = self.members(3)
+        self.start_together([running])
+        self.network.part([0, 1], [2])
+        self.start(newcomers)
+        drained = newcomers[0]
+        for host in newcomers:
+            self.wait_shut_out(host)
+        wait_until(lambda: len(drained.get("/v1/ring").json()["members"]) == 2, WAIT_SECONDS, "the newcomers know each other", self.running())
+        self.assertEqual(drained.get("/v1/drain", method="POST").status, 202)
+        beats = "SELECT coalesce(sum(beat), 0) FROM ringside_members WHERE name = 'n1'"
+        before = int(self.server.sql(beats))
+        wait_until(lambda: int(self.server.sql(beats)) >= before + 3, WAIT_SECONDS, "it has used the store during its drain", self.running())
+        self.assertEqual(drained.get("/v1/drain", method="DELETE").status, 204)
+        for host in newcomers:
+            self.wait_shut_out(host)
+        self.network.mend()
+        self.form_cluster(hosts)
+
     def test_of_two_sides_that_start_at_once_only_one_serves(self):
         hosts = self.members(4)
         self.network.part([0, 1], [2, 3])
