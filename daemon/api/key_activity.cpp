@@ -151,8 +151,8 @@ Json turns_json(const View& view, const KeyInquiry& inquiry) {
 }
 
 // Returns the most recent failures, newest first. Each worker has counted its own, so one member may have several
-// entries for the same failure, which are merged here. Only a few entries may differ in nothing but their key, member
-// or response, so that one widespread failure doesn't hide the others.
+// entries for the same failure, which are merged here. In a list of several keys, so are a key's different responses.
+// Only a few entries may share a path and status, so that one widespread failure doesn't hide the others.
 Json newest_failures(std::vector<Json> failures, std::size_t most) {
   sort_newest_first(failures);
   Json newest = Json::array();
@@ -165,7 +165,8 @@ Json newest_failures(std::vector<Json> failures, std::size_t most) {
       return agrees_in(each, {"kind", "method", "path", "status", "error"});
     };
     const auto same = std::ranges::find_if(newest, [&](const Json& each) {
-      return is_variant(each) && agrees_in(each, {"key", "node", "response"});
+      return is_variant(each) &&
+             (failure.contains("key") ? agrees_in(each, {"key"}) : agrees_in(each, {"node", "response"}));
     });
     if (same != newest.end()) {
       (*same)["count"] = count_at(*same, "count") + count_at(failure, "count");
@@ -235,9 +236,9 @@ std::optional<KeyReportRequest> read_key_report_request(std::string_view text) {
   const Json json = parse_json(text.substr(0, limits::tchannel_tool_bytes));
   auto key = http::percent_decode(text_at(json, "key"));
   const auto at = parse_rfc3339(text_at(json, "at"));
-  if (!key || key->empty() || key->size() > limits::key_bytes || !at) return std::nullopt;
-  return KeyReportRequest{std::move(*key), *at, field_of(json, "details") == true,
-                          field_of(json, "prefix") == true};
+  const bool is_prefix = field_of(json, "prefix") == true;
+  if (!key || (key->empty() && !is_prefix) || key->size() > limits::key_bytes || !at) return std::nullopt;
+  return KeyReportRequest{std::move(*key), *at, field_of(json, "details") == true, is_prefix};
 }
 
 std::string key_report(const View& view, const Stats& stats) {

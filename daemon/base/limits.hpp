@@ -322,17 +322,18 @@ inline constexpr auto long_wait = 1s;  // a request that waits this long deserve
 inline constexpr std::size_t key_turns = 32;
 // Hash buckets of recent turns per worker. Each holds key_turns entries, for at most 6 MiB in total, plus their details.
 inline constexpr std::size_t turn_groups = 512;
-inline constexpr std::size_t key_failures = 16;     // distinct failed turns kept for a key
-inline constexpr std::size_t failure_variants = 4;  // most of them that differ only in their responses
-inline constexpr std::size_t failures_shown = 50;   // most failed turns that are listed for all keys together
+inline constexpr std::size_t key_failures = 16;  // distinct failed turns kept for a key
+// Limits the failures with the same path and status: the responses kept for one key, and the keys in a list.
+inline constexpr std::size_t failure_variants = 4;
+inline constexpr std::size_t failures_shown = 50;   // length of the list of failed turns across all keys
 inline constexpr std::size_t failure_groups = 256;  // hash buckets per worker, each with key_failures entries
 inline constexpr std::size_t turn_links_bytes = 768;       // memory for a turn's trigger, and for its effects
 inline constexpr std::size_t turn_link_field_bytes = 200;  // a longer key or name in them is truncated
 inline constexpr std::size_t error_response_bytes = 512;   // how much of an error response is kept
-inline constexpr auto error_response_time = 1s;  // how long to wait for that, if no client needs the response
-inline constexpr std::size_t problem_bytes =
-    16 * 1024;                                         // most of a member's error that is read for its detail
-inline constexpr std::size_t key_requests_shown = 20;  // most open requests shown for a key, per member
+inline constexpr auto error_response_time = 1s;  // wait for an error's body, if no client needs the response
+// How much of another member's error response is read to find its `detail`.
+inline constexpr std::size_t problem_bytes = 16 * 1024;
+inline constexpr std::size_t key_requests_shown = 20;    // most open requests shown for a key, per member
 inline constexpr std::size_t ring_history_moves = 2048;  // most joins and departures that a member remembers
 inline constexpr std::size_t owner_changes_shown = 32;   // most changes shown after the requested time
 

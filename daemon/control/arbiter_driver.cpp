@@ -68,7 +68,7 @@ void ArbiterDriver::on_view() {
   if (!is_active_) return;
   const api::View& view = *plane_.view;
   // A member that is drained before it is admitted counts as joined, so that it forwards requests. Its admission must go on
-  // all the same, because the drain may be cancelled, and because a lease would admit the other applicants that it knows.
+  // all the same. The drain may be cancelled, and if it took a lease, the applicants that know it would count as admitted.
   const bool awaits_admission = plane_.store_seeds_ && !plane_.store_seeds_->obstacle().empty();
   ownership::GossipView next{.self = {.cluster = view.cluster,
                                       .name = view.name,
@@ -154,8 +154,12 @@ void ArbiterDriver::carry_out_decisions() {
   });
   for (const std::string& address : probes) probe_for_death(address);
   for (const std::string& address : accused) plane_.step(&swim::Node::accuse, address);
-  if (is_active_ && plane_.store_seeds_)
-    plane_.store_seeds_->update(plane_.workers_.key_service().member_lease.admission(), std::move(unheard));
+  if (is_active_ && plane_.store_seeds_) {
+    auto admission = plane_.workers_.key_service().member_lease.admission();
+    // With join.alone a member joins without being admitted, and its last verdict then goes out of date.
+    if (gossip_view_.has_joined) admission.to_contact.clear();
+    plane_.store_seeds_->update(std::move(admission), std::move(unheard));
+  }
   if (verdict != verdict_) apply_verdict(std::move(verdict));
 }
 

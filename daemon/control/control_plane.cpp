@@ -217,8 +217,6 @@ void ControlPlane::on_notice(const swim::Notice& notice) {
     handover_driver_.on_refuted();
     publish_soon();
     if (refuted->was_alive) check_own_address();
-    // Nobody has told this member about the keys that were erased while it counted as dead.
-    if (refuted->was_faulty) workers_.erase_turn_details({.text = "", .is_prefix = true}, [] {});
   }
   if (const auto* check = std::get_if<swim::ReachabilityChecked>(&notice))  // posted to avoid a nested step()
     post([this, reachable = check->reachable] { address_keeper->on_reachability_checked(reachable); });
@@ -306,6 +304,7 @@ void ControlPlane::publish() {
   webhooks->on_view(view);
   workers_.publish(view);
   handover_driver_.on_view();
+  missed_erasures_.catch_up();
   dial_unknown_peers();
   if (members_keeper->keeps()) remember_members();
 }
@@ -361,6 +360,7 @@ void ControlPlane::stop() {
                       &view_timer_, &last_turns_timer_})
     timer->cancel();
   directory_.stop();
+  missed_erasures_.stop();
   arbiter_.stop();
   drain_notice.reset();
   address_keeper.reset();

@@ -24,9 +24,9 @@
 #include "daemon/control/control_plane_state.hpp"
 #include "daemon/control/handover_driver.hpp"
 #include "daemon/control/membership/store_seeds.hpp"
+#include "daemon/control/missed_erasures.hpp"
 #include "daemon/control/pin_directory.hpp"
 #include "daemon/control/ringpop/ringpop_tools.hpp"
-#include "daemon/obs/log_throttle.hpp"
 #include "daemon/ownership/handover.hpp"
 
 namespace ringside::keys {
@@ -155,6 +155,7 @@ class ControlPlane final : api::Admin, ControlState {
   friend class RingpopTools;
   friend class ArbiterDriver;
   friend class StoreSeeds;
+  friend class MissedErasures;
 
   // Passes one input to the core (swim::Node) and executes the core's outputs. `input` is a function of
   // swim::Node that takes the time, `arguments` and an outbox.
@@ -236,7 +237,9 @@ class ControlPlane final : api::Admin, ControlState {
   void find_partitions(api::Reply) override;
   void report_cluster(api::Reply) override;
   void report(std::function<void(std::string)> done);  // builds this node's report (api/stats.hpp)
-  // Sends the question to all other members that run ringside. `done` receives this node's report
+  // Whether this is another member that runs ringside and is worth calling.
+  [[nodiscard]] bool can_query(const api::MemberView&) const;
+  // Sends the question to all members that can_query(). `done` receives this node's report
   // (`own_report`), followed by theirs.
   void query_ringside_members(std::string_view endpoint, std::string question, std::string own_report,
                               std::function<void(std::vector<api::MemberReport>&)> done);
@@ -294,6 +297,7 @@ class ControlPlane final : api::Admin, ControlState {
   HandoverDriver handover_driver_{*this, timers};
   PinDirectory directory_{*this, timers};
   ArbiterDriver arbiter_{*this, timers};
+  MissedErasures missed_erasures_{*this, timers};
   std::optional<StoreSeeds> store_seeds_;  // set if there is a store, but no join.seeds
   bool may_have_turns_ = false;            // this node has an app, or its former app is still running turns
   net::Timer swim_timer_{timers, [this] { step(&swim::Node::on_deadline); }};
@@ -303,7 +307,6 @@ class ControlPlane final : api::Admin, ControlState {
   net::Timer address_timer_{timers, [this] { recheck_own_address(); }};
   net::Timer last_turns_timer_{timers, [this] { on_app(); }};
   net::Timer drain_timer_{timers, [this] { advance_drain(); }};
-  obs::LogThrottle erasure_log_throttle_;
 };
 
 }  // namespace ringside::control

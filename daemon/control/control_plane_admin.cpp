@@ -175,15 +175,18 @@ void ControlPlane::ask_owners(const std::string& key, api::Reply reply) {
        [shown = view, key, reply](const auto& all) { reply(api::owners_answer(*shown, key, all)); }});
 }
 
+bool ControlPlane::can_query(const api::MemberView& member) const {
+  // A draining member has left the ring, but still has requests in flight and pinned keys.
+  const bool serves = !member.self && !member.unreachable && api::still_serves(*view, member);
+  return (can_be_asked(member) || serves) && !is_ringpop(member.kind);
+}
+
 void ControlPlane::query_ringside_members(std::string_view endpoint, std::string question,
                                           std::string own_report,
                                           std::function<void(std::vector<api::MemberReport>&)> done) {
   std::vector<api::MemberReport> rows{{view->address, std::move(own_report)}};
-  for (const auto& member : view->members) {
-    // A draining member has left the ring, but still has requests in flight and pinned keys.
-    const bool serves = !member.self && !member.unreachable && api::still_serves(*view, member);
-    if ((can_be_asked(member) || serves) && !is_ringpop(member.kind)) rows.push_back({member.address});
-  }
+  for (const auto& member : view->members)
+    if (can_query(member)) rows.push_back({member.address});
   const auto store_result = [](api::MemberReport& row, const net::CallResult& result) {
     if (result && result->code == 0) row.report = result->arg3;
   };

@@ -3,11 +3,9 @@
 #include <boost/asio/steady_timer.hpp>
 
 #include "daemon/api/ring_history.hpp"
-#include "daemon/base/joined.hpp"
 #include "daemon/base/text.hpp"
 #include "daemon/control/control_plane.hpp"
 #include "daemon/control/peer_calls.hpp"
-#include "daemon/obs/log.hpp"
 
 namespace ringside::control {
 
@@ -33,24 +31,19 @@ void ControlPlane::inspect_key(const std::string& key, bool with_details, api::R
   });
 }
 
-// A silent member doesn't fail the erasure, because it has most likely died, and its memory with it. A faulty member isn't
-// asked at all, and so erases all of its details if it returns (on_notice).
+// A member that can't be reached doesn't fail the erasure, because it has most likely died, and its memory with it.
 void ControlPlane::erase_turn_details(const obs::ErasedKeys& keys, api::Reply reply) {
   const auto on_responses = [this, reply = std::move(reply)](const std::vector<api::MemberReport>& all) {
-    std::vector<std::string_view> silent;
-    for (const api::MemberReport& each : all)
-      if (!each.report) silent.push_back(each.address);
-    if (!silent.empty() && erasure_log_throttle_.due(now().steady))
-      obs::log(obs::Level::warn, "erasure_unconfirmed",
-               {{"members", joined(silent, ",")},
-                {"cause", "they didn't confirm that they have erased the details of a key's recent turns"},
-                {"remedy", "if they are still running, erase the key again or restart them"}});
+    missed_erasures_.add_silent(all);
     reply(api::no_content());
   };
   const std::string question =
       api::to_json(api::KeyReportRequest{.key = keys.text, .is_prefix = keys.is_prefix});
   workers_.erase_turn_details(keys, [=, this] {
-    post([=, this] { query_ringside_members(api::erased_key_endpoint, question, "", on_responses); });
+    post([=, this] {
+      missed_erasures_.add_unreachable();
+      query_ringside_members(api::erased_key_endpoint, question, "", on_responses);
+    });
   });
 }
 
@@ -89,10 +82,13 @@ void ControlPlane::receive_key_question(const net::IncomingCall& call) {
   if (!question) return reject(call.responder, "ringside.bad-request", "the body names no valid key");
   if (call.request.arg1 == api::past_owner_endpoint)
     return call.responder.answer(0, api::past_owner_report(*view, question->key, question->at));
-  if (call.request.arg1 == api::erased_key_endpoint)
+  if (call.request.arg1 == api::erased_key_endpoint) {
+    // An empty prefix only catches this member up, so the others haven't missed anything new.
+    if (!question->key.empty()) missed_erasures_.add_unreachable();
     return workers_.erase_turn_details(
         {question->key, question->is_prefix},
         [this, responder = call.responder] { post([responder] { responder.answer(0, "{}"); }); });
+  }
   report_key(*question, [responder = call.responder](std::string own_report) {
     responder.answer(0, std::move(own_report));
   });

@@ -1,6 +1,7 @@
 #include "daemon/obs/recent_turns.hpp"
 
 #include <map>
+#include <set>
 #include <span>
 #include <tuple>
 #include <utility>
@@ -59,12 +60,15 @@ void RecentTurns::collect_newest_failures(std::vector<FailedTurns>& out) const {
       if (each.turns.last.kind != RequestKind::message && !each.turns.last.details.key.empty())
         all.push_back(&each.turns);
   std::ranges::sort(all, std::greater(), [](const FailedTurns* each) { return each->last.ended; });
-  std::map<decltype(kind_of_failure(RecentTurn())), std::size_t> variants;
-  std::size_t count = 0;
-  for (const FailedTurns* each : all)
-    if (++variants[kind_of_failure(each->last)] <= limits::failure_variants &&
-        ++count <= limits::failures_shown)
-      out.push_back(*each);
+  std::map<decltype(kind_of_failure(RecentTurn())), std::set<std::string_view>> keys_by_kind;
+  std::size_t listed = 0;
+  for (const FailedTurns* each : all) {
+    std::set<std::string_view>& keys = keys_by_kind[kind_of_failure(each->last)];
+    const std::string_view key = each->last.details.key;
+    if (keys.size() < limits::failure_variants && listed < limits::failures_shown && keys.insert(key).second)
+      ++listed;
+    if (keys.contains(key)) out.push_back(*each);
+  }
 }
 
 void RecentTurns::erase_details(const ErasedKeys& keys) {

@@ -99,7 +99,7 @@ class RecentTurns {
   void collect(std::string_view key, std::vector<RecentTurn>& out) const;
   void collect(std::string_view key, std::vector<FailedTurns>& out) const;
 
-  // Appends the newest failures of all keys, with a few variants of each. Messages are left out,
+  // Appends the newest failures of all keys, with only a few keys for each path and status. Messages are left out,
   // because the store has their failures, and so are failures whose details were erased.
   void collect_newest_failures(std::vector<FailedTurns>& out) const;
 

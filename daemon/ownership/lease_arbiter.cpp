@@ -426,7 +426,7 @@ std::optional<Presence> LeaseArbiter::own_row() const {
 LeaseArbiter::Permit LeaseArbiter::permit() const {
   Permit permit{.epoch = epoch_};
   // Before it joins, a member only writes ringside's own rows. Making those wait for the lease would prevent
-  // it from joining.
+  // it from joining. It isn't in its own ring yet, so it has no keys to change.
   if (!gossip_view_.has_joined) permit.confirms_until = never;
   if (renewal_ == Renewal::removed || must_delay_changes()) return permit;
   permit.confirms_until = renewed_at_ + limits::member_lease;

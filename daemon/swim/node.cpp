@@ -91,7 +91,7 @@ bool Node::apply(Now now, std::span<const ringpop::Change> changes, Learned how,
     set_self(now, me().status, *applied.refute_above, out);
     health_.add(1);  // a higher score is worse: the accusation suggests that this node answers too slowly
     own_state_.reachability.request(now.steady);
-    out.notices.emplace_back(Refuted{me().incarnation, applied.called_alive, applied.called_faulty});
+    out.notices.emplace_back(Refuted{me().incarnation, applied.called_alive});
   }
   const bool has_news = !applied.updates.empty() || applied.refute_above;
   if (config_.name.empty() || !ready_) return has_news;  // become_ready() checks for name conflicts later

@@ -45,8 +45,7 @@ struct DeathProved {  // the host at `address` refused connections from this nod
 };
 struct Refuted {  // this node refuted incorrect gossip about itself, using the new `incarnation`
   std::int64_t incarnation = 0;
-  bool was_alive = false;   // the gossip said `alive`, which suggests that another process used this address
-  bool was_faulty = false;  // the gossip said that this node was dead, rather than only suspect
+  bool was_alive = false;  // the gossip said `alive`, which suggests that another process used this address
 };
 struct FullSync {
   std::string peer;

@@ -95,6 +95,14 @@ class Database(ScenarioTest):
         self.assert_logs(host.daemon, "join_failing")
         self.assertNotIn('"serving"', host.daemon.log())
 
+    def drain_applicant(self, host):
+        """Drains one of two members that are shut out together, and waits until that has had time to affect its admission."""
+        wait_until(lambda: len(host.get("/v1/ring").json()["members"]) == 2, WAIT_SECONDS, "the newcomers know each other", self.running())
+        self.assertEqual(host.get("/v1/drain", method="POST").status, 202)
+        beats = f"SELECT coalesce(sum(beat), 0) FROM ringside_members WHERE name = '{host.name}'"
+        before = int(self.server.sql(beats))
+        wait_until(lambda: int(self.server.sql(beats)) >= before + 3, WAIT_SECONDS, "it has used the store during its drain", self.running())
+
     def test_five_that_start_at_once_form_one_cluster_also_after_all_addresses_have_changed(self):
         hosts = self.members(5)
         fresh, moved = [], []
@@ -135,16 +143,23 @@ class Database(ScenarioTest):
         drained = newcomers[0]
         for host in newcomers:
             self.wait_shut_out(host)
-        wait_until(lambda: len(drained.get("/v1/ring").json()["members"]) == 2, WAIT_SECONDS, "the newcomers know each other", self.running())
-        self.assertEqual(drained.get("/v1/drain", method="POST").status, 202)
-        beats = "SELECT coalesce(sum(beat), 0) FROM ringside_members WHERE name = 'n1'"
-        before = int(self.server.sql(beats))
-        wait_until(lambda: int(self.server.sql(beats)) >= before + 3, WAIT_SECONDS, "it has used the store during its drain", self.running())
+        self.drain_applicant(drained)
         self.assertEqual(drained.get("/v1/drain", method="DELETE").status, 204)
         for host in newcomers:
             self.wait_shut_out(host)
         self.network.mend()
         self.form_cluster(hosts)
+
+    def test_a_drained_applicant_still_finds_out_that_its_key_is_refused(self):
+        drained, other, running = self.members(3)
+        drained.flags = other.flags = self.flags(key="other-key")
+        self.start_together([running])
+        self.network.part([0, 1], [2])
+        self.start([drained, other])
+        self.wait_shut_out(drained)
+        self.drain_applicant(drained)
+        self.network.mend()
+        wait_until(lambda: "the usual cause is a different cluster key" in log_of(drained), WAIT_SECONDS, "it has been refused", self.running())
 
     def test_of_two_sides_that_start_at_once_only_one_serves(self):
         hosts = self.members(4)

@@ -10,8 +10,6 @@
 namespace ringside::control {
 
 void StoreSeeds::update(ownership::Admission::Verdict verdict, ownership::AddressBook unheard) {
-  // With join.alone a member joins without being admitted, and its last verdict then goes out of date.
-  if (plane_.view->has_joined) verdict.to_contact.clear();
   unheard.insert(verdict.to_contact.begin(), verdict.to_contact.end());
   if (verdict == verdict_ && unheard == to_contact_) return;
   const bool is_first = !verdict_.has_read;

@@ -106,9 +106,9 @@ class HistoryStage final : public Stage {
     turn.method.assign(request_.http().method);
     turn.path.assign(target.substr(0, target.find('?')));
     turn.request_id.assign(request_.metadata.request_id);
-    // A request that was turned away isn't a failed turn, or an overload would displace the real failures.
     // A response that is cut off only matters to a client, because a delivery has succeeded with its status.
     const bool is_cut_off = !result_.error.empty() && !request_.is_delivery();
+    // A request that was turned away isn't a failed turn, or an overload would displace the real failures.
     turn.result.has_failed = was_sent_to_app_ && (exchange_.error_response().has_failed() || is_cut_off);
     if (timing_.is_key_erased)
       turn.details = {};

@@ -286,8 +286,8 @@ class TurnStage final : public Stage, keys::AccessGuard::Listener {
 
   [[nodiscard]] bool is_gathering() const { return turn_.is(State::gathering); }
   [[nodiscard]] bool turn_lasts_for_body() const { return request_.metadata.turn == routes::TurnMode::body; }
-  // Whether to keep reading a response that no client will get. An error's text is wanted for the key's history, but
-  // not at the price of holding the turn for an upload that will never end.
+  // Whether to keep reading a response that no client will get. We read an error's text for the key's history,
+  // unless the upload is unfinished, because the app might then never finish its response.
   [[nodiscard]] bool needs_discarded_body() const {
     return turn_lasts_for_body() || (exchange_.error_response().wants_body() && exchange_.body_finished());
   }

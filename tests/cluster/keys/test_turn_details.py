@@ -2,15 +2,13 @@
 import gzip
 import itertools
 import json
-import signal
 import socket
 import struct
 
 import pytest
 
 from keyed import WAIT_SECONDS, state
-from senders import CRASH, Hold, OwnMembers, SharedMembersWithGateway, call, cancel, respond, send, stop_daemon
-from store_case import logged
+from senders import CRASH, Hold, OwnMembers, SharedMembersWithGateway, call, cancel, respond, send
 from support import free_port, route
 from keys.test_key_history import CONTROLS, MIB, SHOWN, HistorySteps
 from keys.test_slow_keys import activity
@@ -160,6 +158,17 @@ class FailedTurnsOfAllKeys(HistorySteps, OwnMembers):
         self.assertEqual([each["path"] for each in listed], [*["/pay"] * KEPT_VARIANTS, "/rare"])
         self.assertRegex(self.ringside("failures", "--turns"), f"\n{rare} .* /rare +500 +b .* no such table\n")
 
+    def test_a_key_whose_responses_all_differ_is_listed_once_and_hides_no_other_key(self):
+        a, = self.start()
+        self.post(quiet := self.key(a, fail("no such table")))
+        numbers = itertools.count(1)
+        noisy = self.key(a, lambda request: (500, {}, f"error {next(numbers)}".encode()))
+        for _ in range(KEPT_VARIANTS):
+            self.post(noisy)
+        self.failures(noisy, *[1] * KEPT_VARIANTS)
+        listed = call(a, "GET", "/v1/failed-turns").json()["failed_turns"]
+        self.assertEqual([(each["key"], each["count"]) for each in listed], [(noisy, KEPT_VARIANTS), (quiet, 1)])
+
 
 class TriggersAndEffects(HistorySteps, SharedMembersWithGateway):
     def test_a_job_leads_from_the_turn_that_sent_it_to_the_turn_that_handled_it(self):
@@ -228,21 +237,21 @@ class TriggersAndEffects(HistorySteps, SharedMembersWithGateway):
 
 class PersonalData(HistorySteps, OwnMembers):
     def fail_at_both_members(self):
-        a, b = self.start("ab")
+        a, b = self.start("ab", "--dev")
         key = self.key(b, fail("Evelyn has no address"))
         self.post(key)
         call(b, "POST", "/v1/drain")
         self.wait(lambda: a.owner(key) == b.owner(key) == "a", "a owns the key")
         self.post(key)
         self.assertEqual([each["node"] for each in self.failures(key, 1, 1)], ["b", "a"])
-        return key, b
+        return key
 
     def details(self, key):
         seen = activity(self.a, key)
         return {name for turn in seen["turns"] + seen["failed_turns"] if turn["kind"] != "call" for name in DETAILS & turn.keys()}
 
     def test_an_erasure_removes_the_details_from_every_member_but_leaves_those_of_other_keys(self):
-        key, _ = self.fail_at_both_members()
+        key = self.fail_at_both_members()
         self.post(other := self.key(self.a, fail("kept")))
         self.ringside("state", "rm", key, code=4)
         self.assertEqual(self.details(key), {"trigger", "response"})
@@ -269,7 +278,7 @@ class PersonalData(HistorySteps, OwnMembers):
         self.assertEqual(self.details(key), set())
 
     def test_an_erasure_by_prefix_finds_a_key_that_has_never_stored_anything(self):
-        key, _ = self.fail_at_both_members()
+        key = self.fail_at_both_members()
         self.apps.handlers["other"] = fail("kept")
         self.post("other")
         self.ringside("state", "rm", "--all", "--prefix", key[:-1], code=4)
@@ -278,24 +287,27 @@ class PersonalData(HistorySteps, OwnMembers):
         for query in ("", "?prefix=", "?key=other"):
             self.assertEqual(call(self.a, "DELETE", f"/v1/keys{query}").status, 400)
 
-    @pytest.mark.nightly
-    def test_a_member_that_was_faulty_during_an_erasure_has_no_details_when_it_returns(self):
-        key, b = self.fail_at_both_members()
-        call(b, "DELETE", "/v1/drain")
-        self.cluster.wait_agreed()
-        stop_daemon(b)
-        self.wait(lambda: call(self.a, "GET", "/v1/members/b").json()["status"] == "faulty", "b is faulty")
-        self.wait(lambda: call(self.a, "POST", f"/v1/state/{key}?erase=true").status == 204, "the key is erased")
-        b.daemon.kill(signal.SIGCONT)
-        self.wait(lambda: len(activity(self.a, key)["failed_turns"]) == 2 and not self.details(key), "b is back without details")
+    def wait_back_without_details(self, key, failures):
+        self.wait(lambda: len(activity(self.a, key)["failed_turns"]) == failures and not self.details(key), "it is back without details")
 
-    def test_an_erasure_succeeds_without_a_silent_member_and_names_it(self):
-        key, b = self.fail_at_both_members()
-        stop_daemon(b)
-        erased = call(self.a, "POST", f"/v1/state/{key}?erase=true")
-        b.daemon.kill(signal.SIGCONT)
-        self.assertEqual(erased.status, 204)
-        self.wait(lambda: logged(self.a, "erasure_unconfirmed", b.peer), "the silent member is logged")
+    def test_a_member_that_misses_the_call_of_an_erasure_is_called_again(self):
+        key = self.fail_at_both_members()
+        self.assertEqual(self.a.get("/v1/faults/b", method="PUT", body=b'{"drop": true}').status, 200)
+        self.assertEqual(call(self.a, "DELETE", f"/v1/keys?prefix={key}").status, 204)
+        self.a.get("/v1/faults/b", method="DELETE")
+        self.wait_back_without_details(key, 2)
+
+    def test_a_member_that_was_cut_off_during_an_erasure_catches_up_even_if_the_erasing_member_is_gone(self):
+        a, b, c = self.start("abc", "--dev", "--gossip-suspect-timeout", "300ms")
+        self.post(key := self.key(c, fail("Evelyn has no address")))
+        self.failures(key, 1)
+        self.assertEqual(c.get("/v1/faults/*", method="PUT", body=b'{"drop": true}').status, 200)
+        self.wait(lambda: all(call(host, "GET", f"/v1/members/{name}").json()["status"] == "faulty"
+                              for host, name in ((a, "c"), (b, "c"), (c, "a"), (c, "b"))), "the sides have given each other up")
+        self.assertEqual(call(b, "DELETE", f"/v1/keys?prefix={key}").status, 204)
+        b.kill()
+        c.get("/v1/faults/*", method="DELETE")
+        self.wait_back_without_details(key, 1)
 
     def test_the_role_read_sees_that_a_turn_failed_but_no_details(self):
         app, read, tokens = "a" * 20, "r" * 20, self.folder / "tokens"
