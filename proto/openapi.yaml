@@ -1148,15 +1148,15 @@ paths:
       parameters:
         - {name: prefix, in: query, required: true, description: percent-encoded, schema: {type: string, minLength: 1}}
       responses:
-        "204": {description: Erased. A member that was unreachable follows when it returns}
+        "204": {description: Erased. A member that was unreachable erases its details when it returns}
         "400": {$ref: "#/components/responses/problem"}
   /v1/failed-turns:
     get:
       tags: [operation]
       summary: List the newest failed requests, alarms and socket events of all keys
       description: >-
-        Asks every member for the failed turns that it has in memory, and returns up to 50, newest first. Each key
-        appears once for a path and status, with its newest response, and at most four keys do. Failed jobs are at /v1/failures instead. This call needs the role app.
+        Asks every member for the failed turns that it has in memory, and returns up to 50, newest first. At most four keys
+        are listed for each path and status, each once, with its newest response. Failed jobs are at /v1/failures instead. This call needs the role app.
       responses:
         "200":
           description: The failed turns, each with its `key`

@@ -151,7 +151,7 @@ Json turns_json(const View& view, const KeyInquiry& inquiry) {
 }
 
 // Returns the most recent failures, newest first. Each worker has counted its own, so one member may have several
-// entries for the same failure, which are merged here. In a list of several keys, so are a key's different responses.
+// entries for the same failure, which are merged here. A list of several keys also merges each key's responses.
 // Only a few entries may share a path and status, so that one widespread failure doesn't hide the others.
 Json newest_failures(std::vector<Json> failures, std::size_t most) {
   sort_newest_first(failures);

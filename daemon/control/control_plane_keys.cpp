@@ -83,7 +83,7 @@ void ControlPlane::receive_key_question(const net::IncomingCall& call) {
   if (call.request.arg1 == api::past_owner_endpoint)
     return call.responder.answer(0, api::past_owner_report(*view, question->key, question->at));
   if (call.request.arg1 == api::erased_key_endpoint) {
-    // An empty prefix only catches this member up, so the others haven't missed anything new.
+    // An empty prefix is a catch-up call, not a new erasure, so nobody has missed it.
     if (!question->key.empty()) missed_erasures_.add_unreachable();
     return workers_.erase_turn_details(
         {question->key, question->is_prefix},

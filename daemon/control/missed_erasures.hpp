@@ -9,6 +9,7 @@
 #include <string>
 
 #include "daemon/api/stats.hpp"
+#include "daemon/base/limits.hpp"
 #include "daemon/net/timers.hpp"
 
 namespace ringside::control {
@@ -20,20 +21,30 @@ class MissedErasures {
   MissedErasures(ControlPlane& plane, net::Timers& timers)
       : plane_(plane), retry_timer_(timers, [this] { catch_up(); }) {}
 
-  // Notes the members that an erasure can't reach. Every member that learns of the erasure calls this, so
-  // it doesn't matter if the one that started it restarts before they return.
+  // Notes the members that gossip can't reach. Every member that learns of an erasure calls this, because the
+  // one that started it may restart before they return.
   void add_unreachable();
   void add_silent(std::span<const api::MemberReport> responses);  // notes those that didn't respond
-  void catch_up();  // calls the noted members that are reachable; call whenever the view changes
+  void catch_up();  // calls the noted members that are due; call whenever the view changes
   void stop() { retry_timer_.cancel(); }
 
  private:
-  void add_and_retry(const std::string& address);
+  static constexpr Duration max_backoff = std::chrono::minutes(1);
+
+  struct Note {
+    std::string process;  // the id of the process that missed an erasure; empty: unknown
+    Instant missed_at{};
+    Instant retry_at{};  // `never` while a call is in flight
+    Duration backoff = limits::member_ask_time;
+  };
+
+  void add(const api::MemberView&);
+  void call(const api::MemberView&, Note&);
 
   ControlPlane& plane_;
-  // The id of each member's process by its address, or empty if unknown. A member is removed while a call to it is
-  // in flight, and when it leaves the member list, which bounds the map.
-  std::map<std::string, std::string> processes_;
+  // By member name, since a member can return at another address, or after it has been removed from the member list.
+  // Holds at most limits::members notes.
+  std::map<std::string, Note> notes_;
   net::Timer retry_timer_;
 };
 
