@@ -73,9 +73,13 @@ void StreamReader::begin_response() {
 // memory.
 void StreamReader::drained() {
   if (!page_ || !response_end_ || is_paused_) return;
+  const bool sends_control_event = read_.mode == Mode::events && read_.frames == Frames::none;
   while (!unsent_.empty()) {
     const std::string_view piece = unsent_.substr(0, client_.reply_room());
     if (piece.empty()) return;
+    // The end of a data event shares an HTTP chunk with its control event, because the protocol's conformance suite
+    // expects both in one read (findings/durable-streams-conformance-needs-one-chunk.sh).
+    if (sends_control_event && piece.size() == unsent_.size()) break;
     unsent_.remove_prefix(piece.size());
     send_to_client(piece);
   }
@@ -83,8 +87,8 @@ void StreamReader::drained() {
   progressed_at_ = Clock::now();
   std::string().swap(encoded_page_);
   const bool tells_start = read_.last.has_value();  // only for the first page
-  if (read_.mode == Mode::events && read_.frames == Frames::none)
-    send_to_client(control_event(*page, read_.cursor, tells_start));
+  if (sends_control_event)
+    send_to_client(std::string(std::exchange(unsent_, {})) + control_event(*page, read_.cursor, tells_start));
   if (read_.frames == Frames::with_control) send_to_client(control_frame(*page, tells_start));
   const bool is_at_tail = tail_position_ && page->end() >= *tail_position_;
   if (read_.mode == Mode::events ? page->is_last() || is_at_tail || context_.draining

@@ -100,6 +100,13 @@ class Reads(Core, SharedMembers):
     def size_of_store(self):
         return sum(file.stat().st_size for file in self.shared_folder.glob("state.db*"))
 
+    def test_a_data_event_and_its_control_event_arrive_in_one_chunk(self):
+        """The fetch() of Node.js 26 returns one chunk per read, and the conformance suite 0.3.6 expects both events in it."""
+        self.create(key := self.key(), b"hello")
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.a.api_port, timeout=60)) as connection:
+            connection.request("GET", path_of(key) + "?offset=-1&live=sse")
+            self.assertRegex(connection.getresponse().read1(), rb"(?s)event: data\n.*\n\nevent: control\n.*\n\n$")
+
     def test_other_streams_count_bytes_and_a_text_begins_with_a_whole_character(self):
         key = self.key()
         self.create(key, "aäb".encode())
