@@ -192,9 +192,9 @@ std::int64_t sequence_of(const Message& message) {
   return std::int64_t{1} + ring::fingerprint32(message.receiver);
 }
 
-// It is -1 for a cron schedule, so that one partial index finds all schedules among a large backlog.
+// A cron schedule has no interval, but stores -1 so that one partial index finds all schedules among a large backlog.
 std::int64_t every_column(const Message& message) {
-  return message.options().cron.empty() ? message.every.count() : -1;
+  return message.every == Millis::zero() && !message.options().cron.empty() ? -1 : message.every.count();
 }
 
 // `list` is the one that the message is spilled to, if any.

@@ -19,9 +19,10 @@ using test::failing_until;
 constexpr WallTime now = test::store_now;
 
 auto fields_of(const Message& m) {
-  return std::tie(m.id, m.receiver, m.name, m.target, *m.body, m.trace, m.has_sender, m.keeps_order, m.every,
-                  m.due, m.failures, m.failing_since, m.cause, m.number, m.is_detached, m.attempts,
-                  m.options());
+  return std::tuple_cat(
+      std::tie(m.id, m.receiver, m.name, m.target, *m.body, m.trace, m.has_sender, m.keeps_order, m.every,
+               m.due, m.failures, m.failing_since, m.cause, m.number, m.is_detached, m.attempts, m.options()),
+      std::tuple(m.response ? m.response->bytes() : "none"));
 }
 
 messages::OutboxPtr outbox_in(const keys::Row& row) {
@@ -114,10 +115,12 @@ TEST_CASE("messages are read and loaded with their rows, in order and with all t
                .cause = "c" + odd,
                .attempts = {messages::PoisonStatus::isolated, 4, 2, 7s, now - 2s}};
   full.set_options({"0 2 * * * Europe/Berlin", "/dead?a=%20", 10min, 5, "t" + odd, "b" + odd});
+  full.response = keys::Value::make("e" + odd);
   // Empty words must keep their places.
   Message marked = at.message(odd, "/"), with_baggage = at.message(odd, "/");
   marked.attempts.poison_status = messages::PoisonStatus::watched;
-  with_baggage.set_options({.on_dead = "/d", .baggage = "a=b"});
+  marked.response = keys::Value::make("no");
+  with_baggage.set_options({.cron = "0 2 * * *", .on_dead = "/d", .baggage = "a=b"});
   at.change(
       odd,
       {{.message = full}, {.message = at.message(odd, "/")}, {.message = marked}, {.message = with_baggage}});

@@ -417,7 +417,9 @@ class Rig : worker::Dispatcher, worker::Control {
   void detour_failed(worker::HttpExchange&) override {}
   [[nodiscard]] bool is_oldest_at_app(const worker::HttpExchange&) const override { return false; }
 
-  void run(api::Command, api::Reply) override {}
+  void run(api::Command, api::Reply reply) override {
+    reply(api::no_content());
+  }  // an erasure waits for this
   void proxy(net::ProxyCall) override {}
   void receive(net::IncomingCall) override {}
   void adopt_gossip(net::Stream::Released, std::string) override {}
