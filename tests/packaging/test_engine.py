@@ -11,10 +11,11 @@ import unittest
 
 import pytest
 
-from engine import BUILDS, Engine, Load, Project
+from engine import Engine, Load, Project
 from shared import CONFIG, ROOT, Process, wait_until
 
-sys.path[:0] = [str(ROOT / "scripts" / "lib"), str(ROOT / "tests" / "docs")]
+sys.path[:0] = [str(ROOT / "scripts" / "lib"), str(ROOT / "tests" / "docs"), str(ROOT / "tests" / "interop")]
+import peers  # noqa: E402
 from documents import blocks  # noqa: E402
 from postgres import Postgres, programs  # noqa: E402
 
@@ -23,7 +24,6 @@ MIB = 1024 * 1024
 RATE = 500
 REQUESTS = int(os.environ.get("RINGSIDE_ENGINE_REQUESTS", 500))
 CUT = float(os.environ.get("RINGSIDE_ENGINE_CUT", 5))
-NPM = BUILDS / "interop" / "npm"  # the interop tests install it
 OFTEN = {"healthcheck": {"interval": "1s"}}
 TWO = {"services": {"ring-a": OFTEN, "ring-b": OFTEN}}
 SCALE = {"networks": {"default": {"ipam": {"config": [{"subnet": "10.76.0.0/24"}]}}},  # so that tests can choose addresses
@@ -202,15 +202,15 @@ class Files(EngineTest):
         self.assertEqual(len({self.call(service, f"user:{number}") for service in ("gateway", "app") for number in range(20)}), 3)
         self.check_state("app", 3)
 
-    @unittest.skipUnless((NPM / "installed").exists(), "ringpop-node is not installed (scripts/dev interop does it)")
     @pytest.mark.nightly
     def test_ringpop_one_ringside_among_two_ringpop_nodes(self):
         image = engine.folder / "ringpop"
         image.mkdir()
-        (image / "Dockerfile").write_text('FROM debian:12-slim\nWORKDIR /ringpop\nENTRYPOINT ["node", "--no-warnings", "app.js"]\n',
+        (image / "Dockerfile").write_text('FROM debian:12-slim\nWORKDIR /ringpop\nENTRYPOINT ["/node/bin/node", "--no-warnings", "app.js"]\n',
                                           encoding="ascii")
         engine.must("docker", "build", "--tag=ringside-demo-ringpop", image)
-        node = {"volumes": ["/usr:/usr:ro", f"{NPM.resolve()}:/ringpop:ro"]}  # this machine's node
+        node_folder = peers.old_node()[0].parent.parent
+        node = {"volumes": ["/usr:/usr:ro", f"{node_folder}:/node:ro", f"{peers.need('npm').resolve()}:/ringpop:ro"]}
         self.up("ringpop", {"services": {"ringpop-1": node, "ringpop-2": node}})
         wait_until(lambda: len(self.project.members("ring")) == 3, 30, "three members", [engine.process])
         for number in range(20):
