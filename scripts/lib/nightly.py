@@ -13,8 +13,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 OF_STATE = """
     keys/test_state keys/test_state_faults keys/test_state_grpc keys/test_state_rolling keys/test_repeats keys/test_stored_responses keys/test_turns
     keys/test_shared_turns keys/test_response_fields keys/test_computed_times keys/test_transactions store/test_rows ownership/test_stay
-    ownership/test_moves messages/test_alarms messages/test_sends messages/test_jobs messages/test_job_tools streams/test_calls streams/test_faults
-    streams/test_stores streams/test_moves sockets/test_sockets dapr/test_dapr dapr/test_faults
+    ownership/test_moves messages/test_alarms messages/test_sends messages/test_jobs messages/test_job_tools messages/test_causes streams/test_calls
+    streams/test_faults streams/test_stores streams/test_moves sockets/test_sockets dapr/test_dapr dapr/test_faults
     items/test_semantics items/test_stores items/test_large_keys steps/test_steps enqueue/test_sql_function""".split()
 
 
