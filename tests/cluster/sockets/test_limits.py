@@ -10,7 +10,9 @@ import pytest
 
 from followers import MIB
 from senders import PATIENT, Hold, append, call, respond
-from socket_case import BINARY, PING, PONG, OwnRooms, broadcast, close_frame, echo, frame, read_events, total
+from socket_case import BINARY, PING, PONG, OwnRooms, broadcast, close_frame, echo, frame, read_events, total, with_ingress
+from sockets.member_wire import tap
+from stores import store_of
 from support import ROOT, metric
 from processes import anonymous_bytes
 
@@ -66,21 +68,6 @@ class Limits(OwnRooms):
         self.assertLessEqual(writes(respond(broadcast("m"))), 1)
         self.assertEqual([writes(each) for each in (echo, respond(broadcast("m")), respond(body=b"m", Ringside_Socket_State="ann"))], [0, 0, 0])
         self.assertEqual(writes(lambda request: (*append(request), b"m")), 5)
-
-    def test_a_broadcast_crosses_the_network_once_for_each_entry(self):
-        def received():
-            """By the entry, from other members."""
-            lines = subprocess.run(["ss", "-HOtinp", f"sport != :{self.entry.ingress}"], capture_output=True, text=True, check=True).stdout
-            words = [word for line in lines.splitlines() if f"pid={self.entry.daemon.pid}," in line for word in line.split()]
-            return sum(int(word.partition(":")[2]) for word in words if word.startswith("bytes_received:"))
-
-        key, text = self.room(), "t" * 200_000
-        clients = [self.connect(key) for _ in range(10)]
-        before = received()
-        self.push(key, text)
-        for client in clients:
-            client.expect(text)
-        self.assertEqual(round((received() - before) / len(text)), 1)
 
     def test_the_entry_reads_only_1_mib_ahead_of_the_event_in_flight(self):
         hold = Hold(self, after=respond())
@@ -230,3 +217,22 @@ class Limits(OwnRooms):
         hold.release()
         waiting.expect(*flood)
         written.result()
+
+
+class Broadcasts(OwnRooms):
+    def test_a_broadcast_crosses_the_network_once_for_each_entry(self):
+        """Reads the traffic itself. The byte counts of `ss` won't do: it can miss a connection while others open and close."""
+        exchanges = []
+        self.a = with_ingress(self.add("a", *PATIENT))
+        self.entry = with_ingress(self.cluster.add("gateway", flags=["--state-store", store_of(self.folder), "--workers", "1"]))
+        self.entry.flags += ["--advertise", tap(self, self.entry, "a", exchanges)]
+        self.cluster.start()
+        self.entry.version_of_ring(1)
+        self.wait(lambda: len(self.a.members()) == 2, "the owner knows the entry")
+
+        key, text = self.room(), "t" * 200_000
+        clients = [self.connect(key) for _ in range(10)]
+        self.push(key, text)
+        for client in clients:
+            client.expect(text)
+        self.assertEqual(sum(each.get("request", {}).get("body", "").count(text) for each in list(exchanges)), 1)
