@@ -1,6 +1,7 @@
 #include "daemon/control/missed_erasures.hpp"
 
 #include <algorithm>
+#include <set>
 
 #include "daemon/control/control_plane.hpp"
 #include "daemon/control/peer_calls.hpp"
@@ -8,8 +9,13 @@
 namespace ringside::control {
 
 void MissedErasures::add_unreachable() {
+  // A member that has moved is still listed at its former address, so one reachable row is enough.
+  std::set<std::string_view> reachable;
   for (const api::MemberView& member : plane_.view->members)
-    if (!plane_.can_query(member) || member.status == ringpop::Status::suspect) add(member);
+    if (member.self || (plane_.can_query(member) && member.status != ringpop::Status::suspect))
+      reachable.insert(member.name);
+  for (const api::MemberView& member : plane_.view->members)
+    if (!reachable.contains(member.name)) add(member);
   catch_up();
 }
 
@@ -25,9 +31,7 @@ void MissedErasures::add_silent(std::span<const api::MemberReport> responses) {
 
 void MissedErasures::add(const api::MemberView& member) {
   if (member.self || member.gone || is_ringpop(member.kind)) return;
-  Note& note = notes_[member.name];
-  note.process = member.process;
-  note.missed_at = Clock::now();
+  notes_[member.name].missed_at = Clock::now();
   if (notes_.size() > limits::members)
     notes_.erase(
         std::ranges::min_element(notes_, {}, [](const auto& each) { return each.second.missed_at; }));
@@ -40,12 +44,6 @@ void MissedErasures::catch_up() {
     const auto found = notes_.find(member.name);
     if (found == notes_.end() || !plane_.can_query(member)) continue;
     Note& note = found->second;
-    const bool has_restarted =
-        !note.process.empty() && !member.process.empty() && note.process != member.process;
-    if (has_restarted) {
-      notes_.erase(found);  // its memory went with the old process
-      continue;
-    }
     if (note.retry_at <= Clock::now()) call(member, note);
     next = std::min(next, note.retry_at);
   }

@@ -32,7 +32,6 @@ class MissedErasures {
   static constexpr Duration max_backoff = std::chrono::minutes(1);
 
   struct Note {
-    std::string process;  // the id of the process that missed an erasure; empty: unknown
     Instant missed_at{};
     Instant retry_at{};  // `never` while a call is in flight
     Duration backoff = limits::member_ask_time;
@@ -42,7 +41,8 @@ class MissedErasures {
   void call(const api::MemberView&, Note&);
 
   ControlPlane& plane_;
-  // By member name, since a member can return at another address, or after it has been removed from the member list.
+  // By member name, since a member can return at another address, or after it has been removed from the
+  // member list. A note outlasts the member's restart, because the restart may have preceded the erasure.
   // Holds at most limits::members notes.
   std::map<std::string, Note> notes_;
   net::Timer retry_timer_;

@@ -297,6 +297,23 @@ class PersonalData(HistorySteps, OwnMembers):
         self.a.get("/v1/faults/b", method="DELETE")
         self.wait_back_without_details(key, 2)
 
+    def test_the_former_address_of_a_member_neither_counts_as_a_missed_erasure_nor_hides_one(self):
+        a, b = self.start("ab", "--dev")
+        b.daemon.kill()
+        self.wait(lambda: self.cluster.agree([a]), "the former address is faulty")
+        b.move()
+        self.restart(b)
+        self.post(key := self.key(b, fail("Evelyn has no address")))
+        self.failures(key, 1)
+        self.assertEqual(call(a, "DELETE", "/v1/keys?prefix=other").status, 204)
+        self.assertEqual(self.details(key), {"trigger", "response"})
+
+        self.assertEqual(a.get("/v1/faults/b", method="PUT", body=b'{"drop": true}').status, 200)
+        self.assertEqual(call(a, "DELETE", f"/v1/keys?prefix={key}").status, 204)
+        a.get("/v1/faults/b", method="DELETE")
+        self.assertEqual(call(a, "DELETE", "/v1/keys?prefix=other").status, 204)
+        self.wait_back_without_details(key, 1)
+
     def test_a_member_that_was_cut_off_during_an_erasure_catches_up_even_if_the_erasing_member_is_gone(self):
         a, b, c = self.start("abc", "--dev", "--gossip-suspect-timeout", "300ms")
         self.post(key := self.key(c, fail("Evelyn has no address")))
