@@ -9,7 +9,7 @@ import pytest
 from keyed import WAIT_SECONDS, state
 from senders import LOCK, PATIENT, Hold, OwnMembers, SharedMembers, SharedMembersOnServer, call, cancel, outcome, retry, send
 from store_case import needs_postgres
-from support import metric, sanitized, wait_until
+from support import metric, route, sanitized, wait_until
 from postgres import Postgres
 
 pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
@@ -227,19 +227,24 @@ class Restarts(Steps, OwnMembers):
         self.assertEqual(len(self.bodies(key)), 700)
 
     @pytest.mark.nightly  # it takes 20,000 resident messages
+    @pytest.mark.release_only  # under a sanitizer, a turn would take minutes
     def test_failed_turns_cannot_load_a_whole_backlog(self):
         def cancel_and_fail(request):
             effects = [{"cancel": ids.pop()} for _ in range(7000)]
-            statuses.append(post_effects(effects)(request))
+            statuses.append(post("/v1/effects", json.dumps(effects).encode(), request.chain))
             return 500
 
+        def post(path, body=None, headers=()):
+            """Each cancellation scans the resident messages, so such a turn takes several seconds of CPU time."""
+            return self.a.get(path, method="POST", body=body, headers=dict(headers), timeout=120).status
+
         self.start("a", *PATIENT)
-        key, statuses = self.key(), []
+        key, statuses = self.key(handler=cancel_and_fail), []
         for _ in range(3):
             self.send_all(key, numbers("nobody", 7100, delay="1h"))
         ids = self.sql("SELECT id FROM ringside_messages WHERE list > 0").split()
         for _ in range(3):
-            self.turn(key, cancel_and_fail)
+            self.assertEqual(post(route(key)), 500)
         self.assertEqual(statuses, [202, 202, 429])
         self.assertEqual(cancel(self.a, key, ids.pop()).status, 204)
 

@@ -1,6 +1,7 @@
 """The option `queues`, which limits the concurrency and the rate of queues across the cluster, and the operator's tools for queues."""
 import bisect
 import collections
+import datetime
 import itertools
 import json
 import random
@@ -35,16 +36,27 @@ class Jobs:
         with self.lock:
             self.running += 1
             self.most = max(self.most, self.running)
-            self.starts.append(time.monotonic())
+            bisect.insort(self.starts, self.start_of(request))
             self.hosts[request.host.name] += 1
         time.sleep(self.takes)  # the job's work
         with self.lock:
             self.running -= 1
             self.done.add(request.id)
 
+    def start_of(self, _request):
+        return time.monotonic()
+
     def most_within(self, seconds):
         starts = list(self.starts)
         return max(bisect.bisect_left(starts, start + seconds) - index for index, start in enumerate(starts))
+
+
+class JobsTimedByMembers(Jobs):
+    """If this process stalls, the jobs that arrive in the meantime look like a burst. Their deadlines show when they really
+    started, apart from a constant offset."""
+
+    def start_of(self, request):
+        return datetime.datetime.fromisoformat(request.headers["Ringside-Deadline"]).timestamp()
 
 
 class Limited(OwnMembers):
@@ -88,7 +100,7 @@ class Stable(Limited):
 
     def measure_rate(self, per_second, seconds):
         self.start_with("abcde", f"[{{match: api, rate: {per_second}/1s}}]")
-        jobs, count = Jobs(), per_second * seconds
+        jobs, count = JobsTimedByMembers(), per_second * seconds
         self.pause("api")
         self.enqueue("api", jobs, count + 2 * per_second)
         self.ringside("queues", "--resume", "api")

@@ -15,7 +15,7 @@ import pytest
 
 from keyed import WAIT_SECONDS, App, state
 from store_case import FileTest, ServerTest, StoreTest, keys_of, logged
-from support import ROOT, fetch, free_port, metric, route, run, wait_until
+from support import ROOT, fetch, free_port, metric, route, run
 
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 from otlp import Receiver  # noqa: E402
@@ -405,17 +405,13 @@ class FailingReceivers(Tracing, FileTest):
         self.wait(lambda: self.held, "the receiver hangs")
         client = http.client.HTTPConnection("127.0.0.1", a.api_port, timeout=WAIT_SECONDS)
         self.addCleanup(client.close)
-        requests = 0
-
-        def send_some():
-            nonlocal requests
+        requests, key = 0, "%FF" * 256  # the key makes the spans large
+        while not spans_total(a, "dropped"):
+            self.assertLess(requests * len(key), 2 * QUEUE_BYTES, "the queue has no limit")
             for _ in range(100):
-                client.request("GET", f"/v1/state/{'%FF' * 256}")  # its span is large
+                client.request("GET", f"/v1/state/{key}")
                 self.assertEqual((answer := client.getresponse()).status, 404, answer.read())
                 requests += 1
-            return spans_total(a, "dropped")
-
-        wait_until(send_some, 3 * WAIT_SECONDS, "spans are dropped", [a.daemon], pause=0)
         self.released.set()
         self.wait(lambda: spans_total(a, "sent") + spans_total(a, "dropped") == 1 + requests, "each span is sent or dropped")
         self.assertEqual(len(self.receiver.spans), spans_total(a, "sent"))

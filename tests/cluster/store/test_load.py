@@ -102,7 +102,10 @@ class Load(ServerTest):
                    sum(idx_tup_read) FILTER (WHERE indisprimary), sum(idx_tup_read) FILTER (WHERE NOT indisprimary)
             FROM pg_stat_user_tables AS tables JOIN pg_stat_user_indexes USING (relid) JOIN pg_index USING (indexrelid)
             WHERE tables.relname = 'ringside_state'""").split("|"))
-        each = (scanned + fetched - by_key - sum(rows for _, rows in counted)) / ALARMS
+        # The gauges only give an estimate of what their counts have read, so this check comes before they are subtracted.
+        read = scanned + fetched - by_key
+        self.assertGreaterEqual(read, ALARMS, "the statistics are incomplete")
+        each = (read - sum(rows for _, rows in counted)) / ALARMS
         print(f"\n{ALARMS} alarms over {seconds} s, {members} members: {each:.2f} rows read for each ({scanned} in all by scans of the "
               f"table), {entries / ALARMS:.2f} entries of indexes, and {by_key / ALARMS:.2f} rows by the primary key")
         self.assertEqual(self.select("SELECT count(*) FROM ringside_state WHERE value = '1' AND alarm = 0"), str(ALARMS))
@@ -111,6 +114,4 @@ class Load(ServerTest):
     def test_each_alarm_is_read_about_once(self):
         for members, seconds in itertools.product(ALARM_MEMBERS, (0, ALARM_SECONDS)):
             with self.subTest(members=members, seconds=seconds):
-                each = self.rows_read_for_each_alarm(members, seconds)
-                self.assertGreaterEqual(each, 1, "the statistics are incomplete")
-                self.assertLessEqual(each, 1.5)
+                self.assertLessEqual(self.rows_read_for_each_alarm(members, seconds), 1.5)
