@@ -132,6 +132,19 @@ void ServerThreads::verify_rows() {
   service_.to_read[id_].add(all_shards);  // wakes the reader
 }
 
+// An overdue read or write makes all requests that need the server fail fast. That is right for an unresponsive server,
+// but not for one large row, one large commit or one stalled connection. So each time the server responds to this check,
+// the batches in flight get more time. Their connections still time out.
+void ServerThreads::check_if_slow(Instant now) {
+  ServerStatus& status = service_.store.servers[id_];
+  if (now - status.busy_since() < service_.store.timeout / 4 || is_checking_if_slow_.exchange(true)) return;
+  const auto on_status = [this, &status](const store::Answer<store::Status>& response) {
+    if (response) status.restart_timeouts(Clock::now());
+    is_checking_if_slow_ = false;
+  };
+  query([](store::Store& store) { return store.status(); }, on_status, QueryKind::urgent);
+}
+
 void ServerThreads::resign() {
   if (const auto& store = connections_[static_cast<std::size_t>(Role::maintainer)])
     service_.member_lease.resign(*store);

@@ -49,8 +49,9 @@ class ServerThreads {
   void stop();         // tells the threads to store pending changes and exit
   void join();         // required after start() and stop()
   void verify_rows();  // rereads the cached rows of this server
-  // Call regularly. If a read is taking long, asks the server on another connection whether it still works.
-  void check_if_read_is_slow(Instant now);
+  // Call regularly while a batch is in flight. If it is taking long, asks the server on another connection whether it
+  // still works.
+  void check_if_slow(Instant now);
   // The next two functions are only for server 0, which stores this member's lease.
   void wake_maintainer();  // call when MemberLease::next_round() has changed
   void resign();           // gives up the lease; call after join()
@@ -129,8 +130,7 @@ class ServerThreads {
   std::atomic<bool> stopping_ = false;
   std::atomic<std::size_t> pending_listings_ = 0;  // queued or running list_responses() queries
   std::atomic<bool> is_checking_ = false;          // the server check is running, or has failed
-  // The query of check_if_read_is_slow() is queued or running.
-  std::atomic<bool> is_checking_slow_read_ = false;
+  std::atomic<bool> is_checking_if_slow_ = false;  // the query of check_if_slow() is queued or running
   std::atomic<bool> must_verify_ = false;          // the reader has yet to handle verify_rows()
   std::atomic<Instant> reconnect_at_ = Instant();  // connection backoff: no thread connects before this time
 

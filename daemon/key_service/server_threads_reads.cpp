@@ -64,22 +64,6 @@ store::Answer<void> ServerThreads::connect_reader() {
   return connected;
 }
 
-// An overdue read makes all requests that need the store fail fast. That is right for an unresponsive server,
-// but not for one large row or one stalled connection. So each time the server responds to this check, the
-// read gets more time.
-void ServerThreads::check_if_read_is_slow(Instant now) {
-  std::atomic<Instant>& since = service_.store.servers[id_].reading_since;
-  const Instant began = since;
-  if (began == never || now - began < service_.store.timeout / 4 || is_checking_slow_read_.exchange(true))
-    return;
-  const auto on_status = [this, &since](const store::Answer<store::Status>& status) {
-    if (Instant current = since; status && current != never)
-      since.compare_exchange_strong(current, Clock::now());
-    is_checking_slow_read_ = false;
-  };
-  query([](store::Store& store) { return store.status(); }, on_status, QueryKind::urgent);
-}
-
 // Reads `items` and appends the results. If the read fails while other reads work, it is retried in parts, so
 // that only the keys that cause the failure are refused. Returns a failure only if the server is at fault.
 template <class Item, class Read, class Result>

@@ -76,9 +76,8 @@ void StoreThreads::run_watchdog() {
     const Now now = service_.now();
     service_.store.note_awake(now.steady);
     for (ServerId id = 0; id < most_servers; ++id) {
-      // Only a server whose threads have started can have a read in flight.
-      if (service_.store.servers[id].reading_since.load() != never)
-        servers_[id]->check_if_read_is_slow(now.steady);
+      // Only a server whose threads have started can have a batch in flight.
+      if (service_.store.servers[id].busy_since() != never) servers_[id]->check_if_slow(now.steady);
       const auto is_late = [&] { return service_.store.is_read_late(now.steady, id); };
       if (is_late())
         service_.in_shards(all_shards, [&](Table& table, std::size_t) {

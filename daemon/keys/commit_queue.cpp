@@ -7,6 +7,21 @@
 
 namespace ringside::keys {
 
+Instant ServerStatus::busy_since() const {
+  Instant earliest = reading_since;
+  for (const auto& since : writing_since) earliest = std::min(earliest, since.load());
+  return earliest;
+}
+
+void ServerStatus::restart_timeouts(Instant now) {
+  const auto restart = [now](std::atomic<Instant>& since) {
+    if (Instant current = since; current < now)
+      since.compare_exchange_strong(current, now);  // unless it has just ended
+  };
+  restart(reading_since);
+  std::ranges::for_each(writing_since, restart);
+}
+
 ring::Slices StoreStatus::slices_of(ServerId server) const {
   ring::Slices slices = ring::all_slices;  // most stores have one server
   for (std::size_t slice = 0; slice < ring::slice_count; ++slice)

@@ -31,8 +31,7 @@ struct Batch {
 
 // The recent health of one store server.
 struct ServerStatus {
-  // When the batch in flight began; never: there is none. For reads, the time starts again whenever the server
-  // answers a check on another connection.
+  // When the batch in flight began, or the last restart_timeouts() if that was later; never: there is no batch.
   std::atomic<Instant> reading_since = never;
   std::array<std::atomic<Instant>, limits::store_writers> writing_since{never, never, never};
   static_assert(limits::store_writers == 3);
@@ -41,6 +40,10 @@ struct ServerStatus {
   std::atomic<Instant> retry_at = never;           // next retry of locked rows; never: none
   // The server failed its latest health check. Only then may a cached row be served in place of a read.
   std::atomic<bool> is_down = false;
+
+  [[nodiscard]] Instant busy_since() const;  // the earliest of `reading_since` and `writing_since`
+  // Call when the server has answered on another connection, which shows that the batches in flight are merely slow.
+  void restart_timeouts(Instant now);
 };
 
 // The status of the store's servers, and which slices (fixed groups of keys, by hash) each one holds. All

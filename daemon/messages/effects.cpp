@@ -2,6 +2,8 @@
 // turn is a request's exclusive access to its key, and its changes are committed together.
 #include "daemon/messages/effects.hpp"
 
+#include <set>
+
 #include "daemon/messages/message_edit.hpp"
 #include "daemon/messages/wire.hpp"
 #include "daemon/routes/header_key.hpp"
@@ -43,6 +45,33 @@ constexpr api::Option send_options[] = {{"send", {}, api::read_string},
 constexpr api::Option cancel_options[] = {
     {"cancel", {}, api::read_string}, {"receiver", {}, api::read_string}, {"if_exists", {}, api::read_flag}};
 
+// Returns the ids of the cancellations at the start of `effects`, up to the first effect that isn't a cancellation of
+// one message by its id alone.
+std::vector<keys::RepeatId> leading_cancelled_ids(std::span<const api::Effect> effects) {
+  std::vector<keys::RepeatId> ids;
+  for (const api::Effect& each : effects) {
+    if (each.syntax != effects.front().syntax || each.get("receiver")) break;
+    const auto id = keys::parse_repeat_id(each.subject());
+    if (!id) break;
+    ids.push_back(*id);
+  }
+  return ids;
+}
+
+// Returns how many ids at the start of `ids` refer to different resident messages. Returns 0 if a message has a name
+// that looks like an id, because a cancellation would match that name too.
+std::size_t count_leading_resident(std::span<const keys::RepeatId> ids, const OutboxPtr& outbox) {
+  const std::set wanted(ids.begin(), ids.end());
+  std::set<keys::RepeatId> resident;
+  for (const MessagePtr& each : messages_of(outbox)) {
+    if (keys::parse_repeat_id(each->name)) return 0;
+    if (wanted.contains(each->handle())) resident.insert(each->handle());
+  }
+  std::size_t count = 0;
+  while (count < ids.size() && resident.erase(ids[count]) > 0) ++count;
+  return count;
+}
+
 // Cancelling may have to wait for the store, because dead letters are only kept there.
 class MessageEffects final : public worker::TurnEffects::Helper {
  public:
@@ -60,6 +89,7 @@ class MessageEffects final : public worker::TurnEffects::Helper {
   }
 
   void cancel_message(const api::Effect& effect) {
+    if (cancel_several_at_once()) return;
     auto choice = message_choice(effect.subject(), effect.get("receiver").value_or(""));
     if (!choice) return turn_effects_.finish(choice.error());
     if_missing_ = effect.get("if_exists") == "true" ? IfMissing::ignored : IfMissing::refused;
@@ -82,10 +112,27 @@ class MessageEffects final : public worker::TurnEffects::Helper {
             .has_reserve = turn_effects_.target().is_delivery};
   }
 
+  // Every change copies the outbox and indexes it again, so thousands of separate cancellations would take quadratic
+  // time. Those that need nothing from the store share one change. Returns false if it has done nothing.
+  bool cancel_several_at_once() {
+    const std::vector<keys::RepeatId> ids = leading_cancelled_ids(turn_effects_.remaining_effects());
+    if (ids.size() < 2) return false;
+    std::size_t count = 0;
+    const auto refusal = turn_effects_.edit([&](const keys::StateSnapshot& snapshot) {
+      count = count_leading_resident(ids, outbox_of(snapshot.parts));
+      keys::Change change;
+      for (const keys::RepeatId id : std::span(ids).first(count))
+        change.operations.add(MessageChange{.id = id, .aborts = true});
+      return count > 0 ? std::optional(std::move(change)) : std::nullopt;
+    });
+    if (count > 0) turn_effects_.finish(refusal, count);
+    return count > 0;
+  }
+
   [[nodiscard]] std::vector<keys::RepeatId> later_ids(const api::EffectSyntax* syntax,
                                                       std::size_t most) const {
     std::vector<keys::RepeatId> ids;
-    for (const api::Effect& each : turn_effects_.later_effects()) {
+    for (const api::Effect& each : turn_effects_.remaining_effects().subspan(1)) {
       if (ids.size() >= most) break;
       if (each.syntax != syntax) continue;
       if (const auto choice = message_choice(each.subject(), {}))

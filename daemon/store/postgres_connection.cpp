@@ -22,8 +22,8 @@ constexpr Millis shortest_poll{1};
 // How often to check for a new endpoint generation while the server is silent. Also the longest poll()
 // timeout.
 constexpr Millis generation_check_interval{250};
-// The server is silent while it stores what it was sent, and one turn may commit 32 MiB of messages.
-constexpr Millis extra_time_per_mib{500};
+// The server is silent while it stores what it was sent, and one turn may commit 10,000 messages with 32 MiB.
+constexpr Millis extra_time_per_mib{500}, extra_time_per_row{1};
 constexpr int most_abandoned_polls = 20;
 constexpr auto abandoned_poll_pause = std::chrono::milliseconds(100);
 constexpr auto stalled_search_pause = std::chrono::seconds(1);
@@ -170,6 +170,7 @@ void PgParameters::add(const Parameter& value) {
 void PgParameters::add_array(PgType element, PgType array, std::span<const Parameter> cells,
                              std::size_t step) {
   const std::array<std::size_t, 5> head{1, 1, element, (cells.size() + step - 1) / step, 1};
+  rows_ = std::max(rows_, head[3]);
   std::size_t size = 4 * head.size();
   for (std::size_t i = 0; i < cells.size(); i += step)
     size += 4 + (element == pg_number ? 8 : text_or_bytes(cells[i]).size());
@@ -309,9 +310,10 @@ void PgConnection::record_queued_command(int sent, std::string prepared_sql) {
 // If the connection was lost earlier in this transaction, results() reports that.
 void PgConnection::send(const std::string& sql, const PgParameters& parameters) {
   if (!connection_) return;
-  const auto& [types, values, lengths, encoded] = parameters;
+  const auto& [types, values, lengths, encoded, rows] = parameters;
   const std::vector<int> formats(types.size(), 1);
   queued_bytes_ += parameters.bytes();
+  queued_rows_ += rows;
   record_queued_command(libpq()->PQsendQueryParams(connection_.get(), tag_statement(tag_, sql).c_str(),
                                                    static_cast<int>(types.size()), types.data(),
                                                    values.data(), lengths.data(), formats.data(), 1));
@@ -319,7 +321,7 @@ void PgConnection::send(const std::string& sql, const PgParameters& parameters) 
 
 void PgConnection::send_prepared(const std::string& sql, const PgParameters& parameters) {
   if (is_pooled_ || !connection_) return send(sql, parameters);
-  const auto& [types, values, lengths, encoded] = parameters;
+  const auto& [types, values, lengths, encoded, rows] = parameters;
   const auto count = static_cast<int>(types.size());
   const auto [prepared, is_new] = prepared_names_.try_emplace(sql);
   if (is_new) {
@@ -330,6 +332,7 @@ void PgConnection::send_prepared(const std::string& sql, const PgParameters& par
   }
   const std::vector<int> formats(types.size(), 1);
   queued_bytes_ += parameters.bytes();
+  queued_rows_ += rows;
   if (connection_)
     record_queued_command(libpq()->PQsendQueryPrepared(connection_.get(), prepared->second.c_str(), count,
                                                        values.data(), lengths.data(), formats.data(), 1));
@@ -406,8 +409,9 @@ bool PgConnection::run_ignoring_error(const std::string& sql) {
 // Reads the results of all queued commands. Returns false if the connection is lost. libpq ends the results
 // of each command with a null, so two in a row mean that it expects nothing more.
 bool PgConnection::receive_results(std::vector<PgRows>& into, const OnRows& on_single_row) {
-  const Millis timeout =
-      timeout_ + extra_time_per_mib * static_cast<int>(std::exchange(queued_bytes_, 0) >> 20);
+  const Millis timeout = timeout_ +
+                         extra_time_per_mib * static_cast<int>(std::exchange(queued_bytes_, 0) >> 20) +
+                         extra_time_per_row * static_cast<int>(std::exchange(queued_rows_, 0));
   int nulls = libpq()->PQpipelineSync(connection_.get()) == 0 ? 2 : 0;
   while (nulls < 2) {
     if (!wait_for_result(timeout)) return false;

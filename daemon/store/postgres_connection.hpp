@@ -69,6 +69,7 @@ class PgParameters {
   std::vector<const char*> values_;
   std::vector<int> lengths_;
   std::vector<std::string> encoded_;  // owns the binary form of number and array parameters
+  std::size_t rows_ = 0;              // the length of the longest array
 };
 
 // The result of a statement, in the binary format.
@@ -123,7 +124,7 @@ class PgConnection {
   // statement if it is still running.
   void allow_cancel() { abandoned_only_reads_ = has_abandoned_statement(); }
   // Sets how long the server may be silent before a statement is abandoned. A round trip that sends megabytes
-  // gets more time. Returns the previous value.
+  // or thousands of rows gets more time. Returns the previous value.
   Millis set_timeout(Millis timeout) { return std::exchange(timeout_, timeout); }
 
   // Queues a statement for results(). The parameters are copied.
@@ -204,7 +205,7 @@ class PgConnection {
   std::uint64_t prepared_name_count_ = 0;              // counter for unique names of prepared statements
   // One item per queued command: the SQL that it prepares, or "" if it executes a statement.
   std::vector<std::string> queued_commands_;
-  std::size_t queued_bytes_ = 0;  // the size of their parameters
+  std::size_t queued_bytes_ = 0, queued_rows_ = 0;  // the size of their parameters
   Failure failure_;
   std::string message_, sqlstate_;
 };

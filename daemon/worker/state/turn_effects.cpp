@@ -108,7 +108,9 @@ std::optional<api::Problem> TurnEffects::edit(const keys::Edit& edit) {
   return end ? std::nullopt : std::optional(end.error());
 }
 
-void TurnEffects::finish(const std::optional<api::Problem>& refusal) {
+void TurnEffects::finish(const std::optional<api::Problem>& refusal, std::size_t count) {
+  RINGSIDE_ASSERT(count > 0 && count <= remaining_effects().size());
+  next_effect_ += count - 1;
   if (refusal) {
     error_ = refusal;
     error_->detail = name_of(effects_[next_effect_], earlier_effects_ + next_effect_) + " failed with " +

@@ -47,14 +47,14 @@ class TurnEffects {
   [[nodiscard]] const Target& target() const { return target_; }
   // The request whose trace the effects continue.
   [[nodiscard]] const http::RequestHead& trace_parent() const { return request_.http(); }
-  // The effects after the current one, as far as they have been parsed.
-  [[nodiscard]] std::span<const api::Effect> later_effects() const {
-    return std::span(effects_).subspan(next_effect_ + 1);
+  // The current effect and those after it, as far as they have been parsed.
+  [[nodiscard]] std::span<const api::Effect> remaining_effects() const {
+    return std::span(effects_).subspan(next_effect_);
   }
   // Calls edit_turn(), and returns its error if there is one.
   [[nodiscard]] std::optional<api::Problem> edit(const keys::Edit&);
-  // Ends the current effect. A refusal fails the whole turn.
-  void finish(const std::optional<api::Problem>& refusal = {});
+  // Ends the first `count` of remaining_effects(). A refusal fails the whole turn, and names the last of them.
+  void finish(const std::optional<api::Problem>& refusal = {}, std::size_t count = 1);
   // Returns the Helper of this type, which is constructed as T(*this) on first use.
   template <class T>
   [[nodiscard]] T& helper() {

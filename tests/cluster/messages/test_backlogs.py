@@ -1,4 +1,5 @@
 """Backlogs that are longer than an outbox keeps in memory, and ordered messages that share their commits."""
+import concurrent.futures
 import json
 import re
 import signal
@@ -9,7 +10,7 @@ import pytest
 from keyed import WAIT_SECONDS, state
 from senders import LOCK, PATIENT, Hold, OwnMembers, SharedMembers, SharedMembersOnServer, call, cancel, outcome, retry, send
 from store_case import needs_postgres
-from support import metric, route, sanitized, wait_until
+from support import metric, sanitized, wait_until
 from postgres import Postgres
 
 pytestmark = [pytest.mark.keyed, pytest.mark.sanitized]
@@ -125,6 +126,19 @@ class Core(Steps):
         self.send_all(key, [{"cancel": each} for each in ids])
         self.assertEqual(self.stored(key), 0)
 
+    def test_consecutive_cancellations_act_as_if_they_ran_one_by_one(self):
+        key = self.key(self.a)
+        a, b, c, d, e, kept = self.send_from(key, "nobody", *[b"x"] * 6, Ringside_Delay="1h")
+        for failing in ({"cancel": a}, {"cancel": "1" * 32}, {"cancel": c, "receiver": "other"}):
+            answer = self.turn(key, lambda _, failing=failing: (
+                200, {"Ringside-Effects": json.dumps([{"cancel": a}, {"cancel": b}, failing, {"cancel": d}])}))
+            self.assertRegex(answer.json()["detail"], "effect 3 .* failed with not_found")
+        self.assertEqual(self.stored(key), 6)
+        self.send_all(key, [{"cancel": a}, {"cancel": b}, {"cancel": a, "if_exists": True}, {"cancel": c}])
+        self.send_from(key, "nobody", b"x", Ringside_Delay="1h", Ringside_Name=e)  # a name that looks like an id
+        self.send_all(key, [{"cancel": d}, {"cancel": e}])
+        self.assertEqual(self.sql(f"SELECT id FROM ringside_messages WHERE key = '{key}'"), kept)
+
     def test_a_spilled_delayed_message_arrives_before_those_that_are_due_later(self):
         key, receiver = self.key(self.a), self.key()
         self.send_all(key, numbers(receiver, RESIDENT, delay="1h") + numbers(receiver, 1, 7000, delay="200ms"))
@@ -188,6 +202,20 @@ class BacklogsOnServer(Core, SharedMembersOnServer):
         self.send_all(key, [{"send": "nobody", "path": "/in", "text": "x" * 256 * 1024, "delay": "1h"}] * 100)
         self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").json(), {"messages": 100})
 
+    @pytest.mark.release_only  # likewise
+    def test_a_commit_of_many_rows_gets_more_time_and_fails_no_request_for_another_key(self):
+        """The trigger plays a busy server. Without the extra time, this commit would be abandoned after 4 s at most."""
+        key, others = self.key(self.a), []
+        self.sql("CREATE FUNCTION slowly() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(4.5); RETURN NULL; END'")
+        self.sql("CREATE TRIGGER slowly AFTER INSERT ON ringside_messages FOR EACH ROW WHEN (NEW.receiver = 'slow') EXECUTE FUNCTION slowly()")
+        self.addCleanup(self.sql, "DROP FUNCTION slowly CASCADE")
+        commit = self.in_background(self.send_all, key, numbers("nobody", 9999, delay="1h") + numbers("slow", 1, delay="1h"))
+        while not concurrent.futures.wait([commit], timeout=0.25).done:  # new clients keep arriving while earlier ones wait
+            others.append(self.in_background(self.post, self.key(self.a), b"x"))
+        self.assertEqual({outcome(each.result()) for each in others}, {(200, None)})
+        commit.result()
+        self.assertEqual(call(self.a, "POST", f"/v1/state/{key}?erase=true").json(), {"messages": 10_000})
+
     def test_messages_stay_in_order_if_their_shared_commit_is_rejected(self):
         for receiver_at in (None, self.b):
             hold = Hold(self, after=count_in_order)
@@ -227,24 +255,19 @@ class Restarts(Steps, OwnMembers):
         self.assertEqual(len(self.bodies(key)), 700)
 
     @pytest.mark.nightly  # it takes 20,000 resident messages
-    @pytest.mark.release_only  # under a sanitizer, a turn would take minutes
     def test_failed_turns_cannot_load_a_whole_backlog(self):
         def cancel_and_fail(request):
             effects = [{"cancel": ids.pop()} for _ in range(7000)]
-            statuses.append(post("/v1/effects", json.dumps(effects).encode(), request.chain))
+            statuses.append(post_effects(effects)(request))
             return 500
 
-        def post(path, body=None, headers=()):
-            """Each cancellation scans the resident messages, so such a turn takes several seconds of CPU time."""
-            return self.a.get(path, method="POST", body=body, headers=dict(headers), timeout=120).status
-
         self.start("a", *PATIENT)
-        key, statuses = self.key(handler=cancel_and_fail), []
+        key, statuses = self.key(), []
         for _ in range(3):
             self.send_all(key, numbers("nobody", 7100, delay="1h"))
         ids = self.sql("SELECT id FROM ringside_messages WHERE list > 0").split()
         for _ in range(3):
-            self.assertEqual(post(route(key)), 500)
+            self.turn(key, cancel_and_fail)
         self.assertEqual(statuses, [202, 202, 429])
         self.assertEqual(cancel(self.a, key, ids.pop()).status, 204)
 
