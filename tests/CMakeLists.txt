@@ -26,7 +26,8 @@ add_subdirectory(simulator)
 # What CTest runs. scripts/lib/run_tests.py has a step for each label.
 set(RINGSIDE_FUZZ_SECONDS 30 CACHE STRING "For how long CTest runs each fuzz target")
 set(RINGSIDE_SIMULATOR_SECONDS 60 CACHE STRING "For how long CTest runs the simulator of whole daemons")
-set(patient nice -n 19)  # leaves the processors to the tests that wait for real clocks
+# In seconds. The checks that only compute run at the lowest priority, so they may have to wait for all the other tests.
+set(patience 7200)
 
 # check(NAME LABELS SECONDS COMMAND...): a command that runs in the root of the checkout, and passes with exit code 0.
 function(check name labels seconds)
@@ -41,7 +42,7 @@ endfunction()
 # The result of each case is in catch/NAME.xml.
 file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/catch)
 function(cases name labels)
-  check(${name} "${labels}" 1800 ${ARGN} --reporter xml --out ${CMAKE_BINARY_DIR}/catch/${name}.xml)
+  check(${name} "${labels}" ${patience} ${ARGN} --reporter xml --out ${CMAKE_BINARY_DIR}/catch/${name}.xml)
 endfunction()
 
 check(layers style 600 python3 scripts/check_layers.py)
@@ -59,30 +60,30 @@ foreach(feature ${RINGSIDE_FEATURES})
     cases(test_${feature} clocks python3 scripts/lib/postgres.py $<TARGET_FILE:test_${feature}>)
   endif()
 endforeach()
-cases(test_service clocks ${patient} $<TARGET_FILE:test_service>)
-cases(test_proto unit ${patient} $<TARGET_FILE:test_proto>)
-cases(test_fuzz unit ${patient} $<TARGET_FILE:test_fuzz>)
+cases(test_service clocks nice -n 19 $<TARGET_FILE:test_service>)
+cases(test_proto unit $<TARGET_FILE:test_proto>)
+cases(test_fuzz unit $<TARGET_FILE:test_fuzz>)
 
 # The seeds are fixed, so that a change is not judged by luck. A slow machine gets through fewer of them.
-# These checks have the lowest priority, and may get a tenth of a core. A run that hangs ends by its limit of processor time.
+# A run that hangs ends by its limit of processor time.
 set(daemons $<TARGET_FILE:ringside_simulator>)
-check(whole_daemons simulator 5400 ${patient} ${daemons} --count 300 --seconds ${RINGSIDE_SIMULATOR_SECONDS})
+check(whole_daemons simulator ${patience} ${daemons} --count 300 --seconds ${RINGSIDE_SIMULATOR_SECONDS})
 
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
   # Only these seeds have gateways, and so poison messages that outlive their host.
-  check(whole_daemons_sockets simulator 5400 ${patient} ${daemons} --sockets --count 100 --seconds ${RINGSIDE_SIMULATOR_SECONDS})
+  check(whole_daemons_sockets simulator ${patience} ${daemons} --sockets --count 100 --seconds ${RINGSIDE_SIMULATOR_SECONDS})
   # In this seed, a grant of permits is lost while the queue's owner takes its receiver to be down.
-  check(whole_daemons_lost_grant simulator 5400 ${patient} ${daemons} --outboxes --seed 8630426)
-  check(whole_daemons_year simulator 5400 ${patient} ${daemons} --year)
-  check(whole_daemons_same_twice simulator 5400 ${patient} tests/simulator/same_traces.sh ${daemons} ${daemons})
-  cases(test_core gossip ${patient} $<TARGET_FILE:test_core>)
-  cases(test_core_slow slow ${patient} $<TARGET_FILE:test_core> "[.]")  # the hidden cases
+  check(whole_daemons_lost_grant simulator ${patience} ${daemons} --outboxes --seed 8630426)
+  check(whole_daemons_year simulator ${patience} ${daemons} --year)
+  check(whole_daemons_same_twice simulator ${patience} tests/simulator/same_traces.sh ${daemons} ${daemons})
+  cases(test_core gossip $<TARGET_FILE:test_core>)
+  cases(test_core_slow slow $<TARGET_FILE:test_core> "[.]")  # the hidden cases
   cases(test_allocations allocations $<TARGET_FILE:test_allocations>)  # short, and its workers have real clocks
-  set(simulator ${patient} $<TARGET_FILE:ringside_sim_tool>)
-  check(simulator_seeds_that_found_something gossip 600 ${simulator} --regressions tests/sim/regressions.txt)
-  check(simulator_budgets gossip 600 ${patient} python3 scripts/lib/budgets.py)
-  check(simulator_200_seeds gossip 600 ${simulator} --count 200 --twice-every 100)
-  check(simulator_hour_of_loss gossip 600 ${simulator} --lossy-hours 1)
+  set(simulator $<TARGET_FILE:ringside_sim_tool>)
+  check(simulator_seeds_that_found_something gossip ${patience} ${simulator} --regressions tests/sim/regressions.txt)
+  check(simulator_budgets gossip ${patience} python3 scripts/lib/budgets.py)
+  check(simulator_200_seeds gossip ${patience} ${simulator} --count 200 --twice-every 100)
+  check(simulator_hour_of_loss gossip ${patience} ${simulator} --lossy-hours 1)
 
   # These measure, and so want the machine for themselves. The benchmarks only show that they still run.
   set(briefly --build ${CMAKE_BINARY_DIR} --rounds 1 --seconds 0.3 --warmup 0.1)
@@ -116,9 +117,9 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT RINGSIDE_SANITIZE)
   check(overload benchmarks 120 python3 tests/bench/overload.py --build ${CMAKE_BINARY_DIR} --seconds 5 --loose)
   check(demo demo 600 ${CMAKE_SOURCE_DIR}/scripts/demo)
 else()
-  check(whole_daemons_same_as_release simulator 5400 ${patient} tests/simulator/same_traces.sh ${daemons}
+  check(whole_daemons_same_as_release simulator ${patience} tests/simulator/same_traces.sh ${daemons}
         ${CMAKE_BINARY_DIR}/../release/ringside_simulator)
-  cases(test_core unit ${patient} $<TARGET_FILE:test_core>)
+  cases(test_core unit $<TARGET_FILE:test_core>)
 endif()
 
 if(RINGSIDE_FUZZ)

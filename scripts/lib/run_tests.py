@@ -25,6 +25,7 @@ from steps import ALONE, Lane, Step, run_all
 CLOCKS = Lane("clocks", 1)  # tests with real clocks, and work at the normal priority that would disturb them
 COMPILER = Lane("compiler", 1)  # gets only the processor time that the others leave
 BESIDE = Lane("beside", 2)
+WITHOUT_CLOCKS = {"simulator", "slow", "gossip", "unit"}  # CTest labels that only compute, so they get the compilers' low priority
 
 # Workers of pytest; each runs one file at a time.
 FILES_AT_ONCE = 4
@@ -118,7 +119,8 @@ def ctest(preset, label, lane, *choice, needs=None):
     def action(step):
         junit = file_of(step, "xml")
         ended = run(step, ["ctest", "--test-dir", BUILDS / preset, "-L", f"^{label}$", *choice, "-j", UNITS_AT_ONCE, "--no-tests=error",
-                           "--output-on-failure", "--test-output-truncation", "head", "--output-junit", junit], shown=True)
+                           "--output-on-failure", "--test-output-truncation", "head", "--output-junit", junit],
+                    shown=True, patient=label in WITHOUT_CLOCKS)
         return record(step, ended, list(results.of_ctest(preset, junit, BUILDS / preset / "catch")))
 
     return Step(f"ctest {preset} {label}", lane, action, needs or (f"build {preset} {label}",))

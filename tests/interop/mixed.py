@@ -17,6 +17,7 @@ from support import Cluster, ClusterTest, free_port, wait_until  # noqa: E402
 from processes import Process  # noqa: E402
 
 KEYS = [f"user:{number}" for number in range(50)]
+START_SECONDS = 120
 
 
 @dataclass
@@ -129,7 +130,9 @@ class MixedTest(ClusterTest):
             self.assertEqual(view, reference, f"{address} names other owners")
 
     def assert_agreement(self, limit):
-        """All running members have one list and one ring within `limit` seconds, and name the same owners."""
+        """All running members have one list and one ring within `limit` seconds, and name the same owners. The time counts from
+        when they all respond, because on a busy machine Node.js alone can take that long to load ringpop-node."""
+        wait_until(self.cluster.stats, START_SECONDS, "all members respond", self.cluster.processes())
         wait_until(self.cluster.agreed, limit, "all members agree", self.cluster.processes())
         self.assert_one_ring()
 

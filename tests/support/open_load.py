@@ -8,6 +8,7 @@ tests/support/ledger.py and tests/support/counts.py.
 import asyncio
 import collections
 import concurrent.futures
+import itertools
 import json
 import select
 import socket
@@ -48,7 +49,8 @@ class OpenLoad:
         """`hosts`: names to API ports; may be changed by put() and take(). `record`: path of the file."""
         self.hosts, self.rate, self.record = dict(hosts), rate, record
         self.keys, self.methods, self.path = keys, methods, path
-        self.ready = collections.OrderedDict()
+        self.ready = {}  # the hosts that passed the last health check. Two threads read it, so it's only ever replaced
+        self.rotation = itertools.count()
         self.pools = collections.defaultdict(list)
         self.sent = self.ended = self.failed = 0
         self.checks = 0  # completed rounds of /v1/readyz
@@ -58,10 +60,10 @@ class OpenLoad:
         self.thread.start()
 
     def put(self, name, port):
-        self.loop.call_soon_threadsafe(self.hosts.__setitem__, name, port)
+        self.hosts = self.hosts | {name: port}
 
     def take(self, name):
-        self.loop.call_soon_threadsafe(self._take, name)
+        self.hosts = {other: port for other, port in self.hosts.items() if other != name}
 
     def stop(self):
         """Waits for the answers that are still due."""
@@ -70,14 +72,10 @@ class OpenLoad:
         if self.thread.is_alive():
             raise TimeoutError("the load does not end")
 
-    def _take(self, name):
-        self.hosts.pop(name, None)
-        self._not_ready(name)
-
-    def _not_ready(self, name):
-        self.ready.pop(name, None)
-        for _, writer in self.pools.pop(name, []):
-            writer.close()
+    def _close_idle_connections(self, keep):
+        for name in self.pools.keys() - keep:
+            for _, writer in self.pools.pop(name):
+                writer.close()
 
     def _main(self):
         with open(self.record, "w", encoding="ascii", buffering=1 << 16) as self.file:
@@ -85,7 +83,9 @@ class OpenLoad:
         self.loop.close()
 
     async def _run(self):
-        asking = asyncio.create_task(self._ask())
+        is_done = threading.Event()
+        checker = threading.Thread(target=self._check_health, args=[is_done], daemon=True)
+        checker.start()
         while not self.ready:
             await asyncio.sleep(0.01)
         tasks, first, number = set(), time.monotonic(), 0
@@ -100,32 +100,31 @@ class OpenLoad:
             task.add_done_callback(tasks.discard)
             number += 1
         await asyncio.gather(*tasks)
-        asking.cancel()
-        await asyncio.gather(asking, return_exceptions=True)
-        for name in list(self.pools):
-            self._not_ready(name)
+        is_done.set()
+        checker.join()
+        self._close_idle_connections(keep=())
 
-    async def _ask(self):
-        # The checks run in threads. On a busy machine this loop is seconds late, and its timeouts would blame the hosts.
+    def _check_health(self, is_done):
+        """Runs in a thread of its own. On a busy machine the loop falls seconds behind, which is longer than a drain takes. A
+        balancer that learned of a drain that late would send requests on connections that the host is just closing."""
         with concurrent.futures.ThreadPoolExecutor(MOST_HOSTS) as threads:
             while True:
-                hosts = dict(self.hosts)
-                statuses = await asyncio.gather(*(self.loop.run_in_executor(threads, readiness, port) for port in hosts.values()))
-                for (name, port), status in zip(hosts.items(), statuses):
-                    if status == 204 and self.hosts.get(name) == port:
-                        self.ready[name] = port
-                    elif status is not None or 204 in statuses:  # if all are silent, the whole machine has paused
-                        self._not_ready(name)
+                hosts = self.hosts
+                statuses = dict(zip(hosts, threads.map(readiness, hosts.values())))
+                is_paused = 204 not in statuses.values()  # if all are silent, the whole machine has paused
+                self.ready = {name: hosts[name] for name, status in statuses.items()
+                              if status == 204 or (status is None and is_paused and name in self.ready)}
                 self.checks += 1
-                await asyncio.sleep(ASK_EVERY)
+                self.loop.call_soon_threadsafe(lambda: self._close_idle_connections(keep=self.ready))
+                if is_done.wait(ASK_EVERY):
+                    return
 
     async def _connection(self):
-        """To the next ready host. One that refuses or closes is passed over: nothing was sent to it."""
-        for _ in range(len(self.hosts) + 1):
-            if not self.ready:
-                break
-            name, port = next(iter(self.ready.items()))
-            self.ready.move_to_end(name)
+        """To the next ready host. One that refuses, closes or stops being ready is passed over: nothing was sent to it."""
+        tried = set()
+        while hosts := [host for host in self.ready.items() if host not in tried]:
+            name, port = hosts[next(self.rotation) % len(hosts)]
+            tried.add((name, port))
             pool = self.pools[name]
             while pool:
                 reader, writer = pool.pop()
@@ -134,12 +133,11 @@ class OpenLoad:
                 writer.close()
             try:
                 reader, writer = await asyncio.open_connection("127.0.0.1", port)
-                if is_open(writer):
-                    return name, reader, writer
-                writer.close()
             except OSError:
-                pass
-            self._not_ready(name)
+                continue
+            if name in self.ready and is_open(writer):
+                return name, reader, writer
+            writer.close()
         raise ConnectionError("no host is ready")
 
     async def _send(self, number, due):

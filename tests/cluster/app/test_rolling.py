@@ -7,6 +7,7 @@ goal is 3,000 a second on an idle machine.
 import os
 import signal
 import sys
+import unittest.mock
 
 import pytest
 
@@ -14,7 +15,7 @@ from support import ROOT, ClusterTest, run, sanitized, wait_until
 
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 from ledger import balance  # noqa: E402
-from open_load import OpenLoad  # noqa: E402
+from open_load import OpenLoad, is_open  # noqa: E402
 
 pytestmark = pytest.mark.data_plane
 # Under a sanitizer the full rate needs more than a core. Beside other tests the balancer then falls seconds behind.
@@ -67,15 +68,14 @@ class Rolling(ClusterTest):
         """A busy machine can pause the test's balancer for longer than a drain takes."""
         a, b = self.add("a"), self.add("b")
         load = self.begin([a, b])
-        choose = load._connection
 
-        def pause_and_choose():
-            if next(iter(load.ready), None) == "a" and a.daemon.running():
+        def pause_and_check(writer):
+            if writer.get_extra_info("peername")[1] == a.api_port and a.daemon.running():
                 a.daemon.kill(signal.SIGTERM)
-                a.daemon.wait(30)  # blocks the balancer's loop
-            return choose()
+                a.daemon.wait(30)  # blocks the balancer's loop just after it has chosen this member
+            return is_open(writer)
 
-        load._connection = pause_and_choose
+        self.enterContext(unittest.mock.patch("open_load.is_open", pause_and_check))
         self.assertEqual(a.daemon.wait(30), 0, a.daemon.tail())
         self.go_on(load)
         self.settle(load)

@@ -82,16 +82,19 @@ class Load(ServerTest):
         # Each member counts the late alarms every 10 s, for its gauge. On a slow machine that reads many rows, which are no scan's.
         counted = set()
 
-        def have_come():
+        def have_come(count):
             counted.update((host.name, metric(host, "ringside_messages_due")) for host in hosts)
-            return len(app.alarms) == ALARMS
+            return len(app.alarms) >= count
 
         try:
             self.start()
             # After a vacuum the scans need only the index, and the statistics of the table would miss their rows.
             self.execute("ALTER TABLE ringside_state SET (autovacuum_enabled = false)")
             self.write_alarms(seconds)
-            wait_until(have_come, WAIT_SECONDS + seconds + ALARMS / 100, "all alarms come", [host.daemon for host in hosts], pause=0.5)
+            for count in (*range(100, ALARMS, 100), ALARMS):  # each wait has its own time limit
+                wait_until(lambda count=count: have_come(count), WAIT_SECONDS + seconds, f"{count} alarms come",
+                           [host.daemon for host in hosts], pause=0.5)
+            self.assertEqual(len(app.alarms), ALARMS)
             self.wait(lambda: sum(metric(host, 'ringside_state_writes_total{result="stored"}') for host in hosts) >= ALARMS, "all are stored")
         finally:
             self.cluster.stop()
