@@ -27,7 +27,7 @@ add_subdirectory(simulator)
 set(RINGSIDE_FUZZ_SECONDS 30 CACHE STRING "For how long CTest runs each fuzz target")
 set(RINGSIDE_SIMULATOR_SECONDS 60 CACHE STRING "For how long CTest runs the simulator of whole daemons")
 # In seconds. The checks that only compute run at the lowest priority, so they may have to wait for all the other tests.
-set(patience 7200)
+set(patience 6600)  # less than the limit of a step in run_tests.py
 
 # check(NAME LABELS SECONDS COMMAND...): a command that runs in the root of the checkout, and passes with exit code 0.
 function(check name labels seconds)
@@ -42,7 +42,11 @@ endfunction()
 # The result of each case is in catch/NAME.xml.
 file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/catch)
 function(cases name labels)
-  check(${name} "${labels}" ${patience} ${ARGN} --reporter xml --out ${CMAKE_BINARY_DIR}/catch/${name}.xml)
+  set(seconds ${patience})
+  if(labels MATCHES "clocks|allocations")
+    set(seconds 1800)
+  endif()
+  check(${name} "${labels}" ${seconds} ${ARGN} --reporter xml --out ${CMAKE_BINARY_DIR}/catch/${name}.xml)
 endfunction()
 
 check(layers style 600 python3 scripts/check_layers.py)

@@ -137,9 +137,9 @@ void ServerThreads::verify_rows() {
 // the batches in flight get more time. Their connections still time out.
 void ServerThreads::check_if_slow(Instant now) {
   ServerStatus& status = service_.store.servers[id_];
-  if (now - status.busy_since() < service_.store.timeout / 4 || is_checking_if_slow_.exchange(true)) return;
+  if (now - status.silent_since() < service_.store.timeout / 4 || is_checking_if_slow_.exchange(true)) return;
   const auto on_status = [this, &status](const store::Answer<store::Status>& response) {
-    if (response) status.restart_timeouts(Clock::now());
+    if (response) status.answered_at = Clock::now();
     is_checking_if_slow_ = false;
   };
   query([](store::Store& store) { return store.status(); }, on_status, QueryKind::urgent);

@@ -77,7 +77,7 @@ void StoreThreads::run_watchdog() {
     service_.store.note_awake(now.steady);
     for (ServerId id = 0; id < most_servers; ++id) {
       // Only a server whose threads have started can have a batch in flight.
-      if (service_.store.servers[id].busy_since() != never) servers_[id]->check_if_slow(now.steady);
+      if (service_.store.servers[id].silent_since() != never) servers_[id]->check_if_slow(now.steady);
       const auto is_late = [&] { return service_.store.is_read_late(now.steady, id); };
       if (is_late())
         service_.in_shards(all_shards, [&](Table& table, std::size_t) {

@@ -7,19 +7,10 @@
 
 namespace ringside::keys {
 
-Instant ServerStatus::busy_since() const {
-  Instant earliest = reading_since;
-  for (const auto& since : writing_since) earliest = std::min(earliest, since.load());
-  return earliest;
-}
-
-void ServerStatus::restart_timeouts(Instant now) {
-  const auto restart = [now](std::atomic<Instant>& since) {
-    if (Instant current = since; current < now)
-      since.compare_exchange_strong(current, now);  // unless it has just ended
-  };
-  restart(reading_since);
-  std::ranges::for_each(writing_since, restart);
+Instant ServerStatus::write_silent_since() const {
+  Instant oldest = never;
+  for (const auto& since : writing_since) oldest = std::min(oldest, since.load());
+  return std::max(oldest, answered_at.load());
 }
 
 ring::Slices StoreStatus::slices_of(ServerId server) const {
@@ -31,8 +22,7 @@ ring::Slices StoreStatus::slices_of(ServerId server) const {
 
 bool StoreStatus::cannot_write(Instant now, ServerId server) const {
   return servers[server].writes_fail_since.load() != never ||
-         std::ranges::any_of(servers[server].writing_since,
-                             [&](const auto& since) { return is_late(since, now); });
+         is_late(servers[server].write_silent_since(), now);
 }
 
 Batch StoreStatus::next_batch(Instant now, ServerId server) {

@@ -5,6 +5,7 @@
 // for a limited time. After that, or at once if the store rejects the row, its unstored changes are dropped.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <span>
@@ -31,7 +32,7 @@ struct Batch {
 
 // The recent health of one store server.
 struct ServerStatus {
-  // When the batch in flight began, or the last restart_timeouts() if that was later; never: there is no batch.
+  // When the batch in flight began; never: there is none.
   std::atomic<Instant> reading_since = never;
   std::array<std::atomic<Instant>, limits::store_writers> writing_since{never, never, never};
   static_assert(limits::store_writers == 3);
@@ -41,9 +42,16 @@ struct ServerStatus {
   // The server failed its latest health check. Only then may a cached row be served in place of a read.
   std::atomic<bool> is_down = false;
 
-  [[nodiscard]] Instant busy_since() const;  // the earliest of `reading_since` and `writing_since`
-  // Call when the server has answered on another connection, which shows that the batches in flight are merely slow.
-  void restart_timeouts(Instant now);
+  // When the server last answered on another connection while a batch was slow, which shows that it isn't stuck.
+  std::atomic<Instant> answered_at = Instant::min();
+
+  // Since when the oldest read or write in flight has gone without any sign of life from the server; never: there is
+  // no batch.
+  [[nodiscard]] Instant read_silent_since() const {
+    return std::max(reading_since.load(), answered_at.load());
+  }
+  [[nodiscard]] Instant write_silent_since() const;
+  [[nodiscard]] Instant silent_since() const { return std::min(read_silent_since(), write_silent_since()); }
 };
 
 // The status of the store's servers, and which slices (fixed groups of keys, by hash) each one holds. All
@@ -79,8 +87,8 @@ struct StoreStatus {
   // A read doesn't count as late if the process itself has just stalled, because the server may not be at
   // fault.
   [[nodiscard]] bool is_read_late(Instant now, ServerId server) const {
-    return is_late(servers[server].reading_since, now) && awake_at.load() >= now - limits::state_pause &&
-           resumed_at.load() < now - timeout;
+    return is_late(servers[server].read_silent_since(), now) &&
+           awake_at.load() >= now - limits::state_pause && resumed_at.load() < now - timeout;
   }
   [[nodiscard]] bool cannot_read(Instant now, ServerId server = 0) const {
     return servers[server].read_failed || is_read_late(now, server);

@@ -214,7 +214,7 @@ std::int64_t PgRows::number(int row, int column) const {
 bool PgConnection::connect() {
   prepared_names_.clear();
   queued_commands_.clear();
-  queued_bytes_ = 0;
+  queued_bytes_ = queued_rows_ = 0;
   connection_.reset();  // closed first, because the server may allow few connections
   generation_ = endpoint_->generation();
   const auto settings = endpoint_->next_login();

@@ -119,10 +119,14 @@ class OpenLoad:
                 if is_done.wait(ASK_EVERY):
                     return
 
+    def _is_usable(self, name):
+        """A host that was taken out gets no more requests, even before the next health check."""
+        return name in self.ready and name in self.hosts
+
     async def _connection(self):
         """To the next ready host. One that refuses, closes or stops being ready is passed over: nothing was sent to it."""
         tried = set()
-        while hosts := [host for host in self.ready.items() if host not in tried]:
+        while hosts := [host for host in self.ready.items() if host not in tried and self._is_usable(host[0])]:
             name, port = hosts[next(self.rotation) % len(hosts)]
             tried.add((name, port))
             pool = self.pools[name]
@@ -135,7 +139,7 @@ class OpenLoad:
                 reader, writer = await asyncio.open_connection("127.0.0.1", port)
             except OSError:
                 continue
-            if name in self.ready and is_open(writer):
+            if self._is_usable(name) and is_open(writer):
                 return name, reader, writer
             writer.close()
         raise ConnectionError("no host is ready")
@@ -172,7 +176,7 @@ class OpenLoad:
         request["said"] = content.decode("utf-8", "replace")
         if request["status"] != 200:
             request["executed"], request["code"] = fields.get("ringside-executed", "maybe"), fields.get("ringside-error", "")
-        if fields.get("connection", "").lower() == "close" or request["entry"] not in self.ready:
+        if fields.get("connection", "").lower() == "close" or not self._is_usable(request["entry"]):
             writer.close()
         else:
             self.pools[request["entry"]].append((reader, writer))

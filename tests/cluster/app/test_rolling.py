@@ -70,7 +70,7 @@ class Rolling(ClusterTest):
         load = self.begin([a, b])
 
         def pause_and_check(writer):
-            if writer.get_extra_info("peername")[1] == a.api_port and a.daemon.running():
+            if a.daemon.running() and writer.get_extra_info("peername") == ("127.0.0.1", a.api_port):
                 a.daemon.kill(signal.SIGTERM)
                 a.daemon.wait(30)  # blocks the balancer's loop just after it has chosen this member
             return is_open(writer)

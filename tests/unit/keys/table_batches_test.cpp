@@ -160,6 +160,19 @@ TEST_CASE("a response behind a full batch stops waiting for a failing store") {
   CHECK(node.events() == "2 late, 1 late");
 }
 
+TEST_CASE("a slow write refuses no request while its server answers, but is late as soon as it fails") {
+  Node node;
+  node.put(1, "a", "x");
+  CHECK(node.take().size() == 1);
+  node.now.steady += 3s;
+  CHECK(node.status.cannot_write(node.now.steady));
+  node.status.servers[0].answered_at = node.now.steady;
+  CHECK_FALSE(node.status.cannot_write(node.now.steady));
+  CHECK(node.status.cannot_write(node.now.steady + 2s));
+  node.table.write_failed(node.now);
+  CHECK(node.events() == "1 late");
+}
+
 namespace {
 
 // Two tables with one StoreStatus, like the shards of a node. Each has changed two keys.
