@@ -125,8 +125,10 @@ class MessageEffects final : public worker::TurnEffects::Helper {
         change.operations.add(MessageChange{.id = id, .aborts = true});
       return count > 0 ? std::optional(std::move(change)) : std::nullopt;
     });
-    if (count > 0) turn_effects_.finish(refusal, count);
-    return count > 0;
+    if (count == 0 || refusal)
+      return false;  // applied one by one, they show which of them exceeds the turn's limit
+    turn_effects_.finish(std::nullopt, count);
+    return true;
   }
 
   [[nodiscard]] std::vector<keys::RepeatId> later_ids(const api::EffectSyntax* syntax,

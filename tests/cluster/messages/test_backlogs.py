@@ -139,6 +139,19 @@ class Core(Steps):
         self.send_all(key, [{"cancel": d}, {"cancel": e}])
         self.assertEqual(self.sql(f"SELECT id FROM ringside_messages WHERE key = '{key}'"), kept)
 
+    @pytest.mark.release_only  # under a sanitizer, the sends take too long
+    def test_the_first_cancellation_over_the_limit_of_a_turn_is_named(self):
+        key = self.key(self.a)
+        ids = self.send_from(key, "nobody", *[b"x"] * 5, Ringside_Delay="1h")
+        effects, answers = numbers("nobody", 9998, delay="1h") + [{"cancel": each} for each in ids], []
+
+        def post_and_fail(request):
+            answers.append(call(request.host, "POST", "/v1/effects", json.dumps(effects).encode(), **request.chain))
+            return 500
+
+        self.turn(key, post_and_fail)
+        self.assertRegex(answers[0].json()["detail"], "effect 10001 .* failed with outbox_full")
+
     def test_a_spilled_delayed_message_arrives_before_those_that_are_due_later(self):
         key, receiver = self.key(self.a), self.key()
         self.send_all(key, numbers(receiver, RESIDENT, delay="1h") + numbers(receiver, 1, 7000, delay="200ms"))
