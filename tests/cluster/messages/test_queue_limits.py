@@ -392,7 +392,8 @@ class ManyQueues(Limited):
     def play(self, count):
         hosts = self.start_with("abcde", '[{match: "tenant:*", concurrency: 2, rate: 10/1s}]', "--state-memory", "1MiB")
         idle = self.cpu_while_idle()
-        self.run_queues(count)
+        for _ in range(2):  # even without queues, the members' bounded histories and caches keep growing for about 20,000 jobs
+            self.run_queues(count)
         before = sum(anonymous_bytes(host.daemon.pid) for host in hosts)
         self.run_queues(count)
         if not sanitized():
