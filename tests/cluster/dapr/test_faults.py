@@ -388,7 +388,7 @@ class StaleInstances(Sidecar):
     def test_an_app_that_was_only_unhealthy_still_has_its_instances(self):
         """Behind a Unix socket, ringside cannot tell one process of the app from the next."""
         self.start("--app-health-path", "/healthz", "--app-health-interval", "50ms",
-                   "--app-health-timeout", f"{WAIT_SECONDS}s", "--app-health-fail", "1", "--app-grace", "0s", socket_path=self.folder / "app.sock")
+                   "--app-health-timeout", "1m", "--app-health-fail", "1", "--app-grace", "0s", socket_path=self.folder / "app.sock")
         self.activate_with_state()
         self.change_state_elsewhere()
         self.app.healthy = False

@@ -126,7 +126,7 @@ class Spans(Tracing, FileTest):
         self.wait(lambda: spans_total(a, "sent") == 2, "a counts its spans")
 
     def test_a_request_that_waits_for_a_full_app_has_a_span_for_that(self):
-        [a], trace = self.start_members("a", "--app-max-concurrency", "1", "--forward-queue-wait", f"{WAIT_SECONDS}s"), new_trace()
+        [a], trace = self.start_members("a", "--app-max-concurrency", "1", "--forward-queue-wait", "1m"), new_trace()
         self.warm_up(a, "other")
         with ThreadPoolExecutor() as pool:
             pool.submit(self.ask, a, "one", X_Hold="1")
