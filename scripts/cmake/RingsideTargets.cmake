@@ -160,5 +160,7 @@ function(ringside_test name)
   if(RINGSIDE_SANITIZE MATCHES "undefined")
     target_compile_options(${name} PRIVATE -fno-sanitize=undefined)
   endif()
-  target_link_libraries(${name} PRIVATE ${ARG_LINK} Catch2::Catch2WithMain ringside_warnings)
+  # Printing a time point pulls in std::format, and with it a bfloat16 helper that Debian 12's shared libgcc lacks. So the
+  # arithmetic helpers come from the static libgcc. The unwinder isn't in that archive, and stays shared.
+  target_link_libraries(${name} PRIVATE ${ARG_LINK} Catch2::Catch2WithMain ringside_warnings gcc)
 endfunction()
