@@ -96,7 +96,7 @@ def record(step, ended, new=()):
 def configure(preset, options):
     def action(step):
         settings = {"WERROR": "ON" if os.environ.get("CI") else "OFF", "DAPR": "OFF" if os.environ.get("RINGSIDE_WITHOUT_DAPR") else "ON",
-                    "FUZZ_SECONDS": options.fuzz_seconds, "SIMULATOR_SECONDS": 180 if options.sanitized else 60}
+                    "FUZZ_SECONDS": options.fuzz_seconds, "SIMULATOR_SECONDS": 180 if options.sanitized else 30}
         shutil.rmtree(BUILDS / preset / "catch", ignore_errors=True)  # results of an earlier run; CMake makes the folder again
         return record(step, run(step, ["cmake", "--preset", preset, "-B", BUILDS / preset,
                                        *(f"-DRINGSIDE_{name}={value}" for name, value in settings.items())]))

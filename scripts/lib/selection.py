@@ -25,19 +25,28 @@ class Group(NamedTuple):
 
 GROUPS = {
     "slow": Group("*", rotates=False, files="""
-        cluster/app/test_rolling cluster/control/test_app_health cluster/control/test_remembered_members cluster/dapr/test_faults
-        cluster/dapr/test_import cluster/dapr/test_moves cluster/keys/test_slow_keys cluster/keys/test_state_* cluster/messages/test_dead_messages
-        cluster/messages/test_job_tools cluster/messages/test_poison cluster/messages/test_transfers cluster/obs/test_traces
-        cluster/ownership/test_moves* cluster/ownership/test_stay cluster/routes/test_*sessions cluster/run/test_run
-        cluster/sockets/test_closes cluster/sockets/test_faults cluster/sockets/test_keepalive cluster/sockets/test_recovery
-        cluster/sockets/test_retries cluster/sockets/test_surroundings cluster/items/test_stores cluster/items/test_large_keys
-        cluster/store/test_backups cluster/store/test_cache cluster/store/test_check cluster/store/test_clock cluster/store/test_failover
-        cluster/store/test_growth cluster/store/test_load cluster/store/test_pools cluster/store/test_power cluster/store/test_proxies
-        cluster/store/test_queries cluster/store/test_rows cluster/store/test_servers cluster/store/test_setup
-        cluster/streams/test_backups cluster/streams/test_cache cluster/streams/test_faults cluster/streams/test_growth cluster/streams/test_moves
-        cluster/streams/test_slow_clients cluster/streams/test_stores cluster/streams/test_vanished_host
-        cluster/swim/test_faults cluster/swim/test_hostile_peers cluster/swim/test_replacement cluster/tools/test_dev cluster/worker/test_slow_*
-        interop/test_balancers interop/test_grpc interop/test_linearizable monkey/test_monkey packaging/test_package packaging/test_host_app scenarios/test_*"""),
+        cluster/api/test_events cluster/api/test_reads cluster/api/test_scatter cluster/app/test_drain cluster/app/test_rolling
+        cluster/control/test_app_health cluster/control/test_names cluster/control/test_remembered_members cluster/dapr/test_dapr
+        cluster/dapr/test_faults cluster/dapr/test_import cluster/dapr/test_moves cluster/enqueue/test_sql_function
+        cluster/items/test_commands cluster/items/test_large_keys cluster/items/test_stores cluster/keys/test_key_history
+        cluster/keys/test_refused_requests cluster/keys/test_slow_keys cluster/keys/test_state_* cluster/keys/test_stored_responses
+        cluster/keys/test_turn_details cluster/messages/test_backlogs cluster/messages/test_dead_messages cluster/messages/test_fairness
+        cluster/messages/test_job_tools cluster/messages/test_poison cluster/messages/test_queue_limits cluster/messages/test_transfers
+        cluster/obs/test_traces cluster/ownership/test_hosts_with_room cluster/ownership/test_moves* cluster/ownership/test_other_points
+        cluster/ownership/test_silence cluster/ownership/test_spill cluster/ownership/test_stay cluster/routes/test_*sessions
+        cluster/run/test_run cluster/security/test_keyring cluster/sockets/test_cached_rooms cluster/sockets/test_closes
+        cluster/sockets/test_crowds cluster/sockets/test_fairness cluster/sockets/test_faults cluster/sockets/test_keepalive
+        cluster/sockets/test_limits cluster/sockets/test_recovery cluster/sockets/test_release_store cluster/sockets/test_retries
+        cluster/sockets/test_surroundings cluster/sockets/test_turned_away cluster/store/test_backups cluster/store/test_cache
+        cluster/store/test_check cluster/store/test_clock cluster/store/test_failover cluster/store/test_growth cluster/store/test_load
+        cluster/store/test_pools cluster/store/test_power cluster/store/test_proxies cluster/store/test_queries cluster/store/test_rows
+        cluster/store/test_servers cluster/store/test_setup cluster/streams/test_backups cluster/streams/test_cache
+        cluster/streams/test_faults cluster/streams/test_growth cluster/streams/test_moves cluster/streams/test_own_calls
+        cluster/streams/test_slow_clients cluster/streams/test_stores cluster/streams/test_vanished_host cluster/swim/test_cluster_ids
+        cluster/swim/test_faults cluster/swim/test_hostile_peers cluster/swim/test_replacement cluster/tools/test_dev
+        cluster/worker/test_app_connections cluster/worker/test_slow_* interop/test_balancers interop/test_grpc interop/test_linearizable
+        interop/test_npm_client interop/test_tchannel_apps monkey/test_monkey packaging/test_host_app packaging/test_package
+        scenarios/test_*"""),
     "containers": Group("Dockerfile .dockerignore config/compose/ config/guide/operations/containers.md daemon/run/ daemon/app/cpu_limit "
                         "scripts/bootstrap scripts/lib/image_files tests/packaging/engine", "packaging/test_engine", heavy=True),
     "kubernetes": Group("config/kubernetes/ config/guide/operations/kubernetes scripts/lib/kubernetes_node scripts/lib/image_files tests/kubernetes/",
