@@ -1,5 +1,6 @@
 """Held sockets beside each other and beside other work: one socket or room must not spoil the rest."""
 import contextlib
+import select
 import signal
 import threading
 import time
@@ -8,7 +9,7 @@ import pytest
 
 from followers import MIB
 from senders import CRASH, PATIENT, call, stop_daemon
-from socket_case import BINARY, OwnRooms, close_frame, echo, frame, total
+from socket_case import BINARY, OwnRooms, close_frame, echo, frame
 from support import metric
 
 pytestmark = [pytest.mark.keyed, pytest.mark.data_plane]
@@ -51,10 +52,13 @@ class Crowds(OwnRooms):
         self.start("a", *PATIENT)
         modest, large = self.connect(self.room()), frame(BINARY, bytes(MIB))
         keys = [self.blocked_room()[0] for _ in range(20)]
+        # The metric of closed sockets would lag, because it counts a socket only once its message has left the room's queue.
+        hangups = select.poll()
         for client in [self.connect(key) for key in keys * 15]:
+            hangups.register(client.socket, select.POLLRDHUP)
             with contextlib.suppress(ConnectionError):
                 client.write(large)
-        self.wait(lambda: total(self.entry, "ringside_sockets_closed_total") >= 300 - 256, "the excess is closed")
+        self.wait(lambda: len(hangups.poll(0)) >= 300 - 256, "the excess is closed")
         self.assertLessEqual(sum(len(self.steps(key)) for key in keys), 150)
         modest.echo(bytes(100_000))
 
