@@ -150,8 +150,22 @@ bool OutboxTimer::has_own_delivery() const {
   return own_unconfirmed_ > 0 || std::ranges::count(in_flight_, key().name, &Message::receiver) > 0;
 }
 
+// Only messages that could be delivered now count. The store would otherwise delay each of the key's commits to wait for
+// changes that may be hours away.
 std::size_t OutboxTimer::expected_changes() const {
-  return unconfirmed_.empty() ? 0 : messages_of(outbox_of(key().row.parts)).size();
+  if (unconfirmed_.empty()) return 0;
+  const OutboxPtr outbox = outbox_of(key().row.parts);
+  const PausedPathsPtr paused = context_.paused();
+  const auto can_run = [&](const Message& message) {
+    return message.due <= last_handled_ && (paused->patterns.empty() || !paused->has(message));
+  };
+  std::size_t count = 0;
+  for_each_ready(outbox, [&](const MessagePtr& ready) {
+    for (const MessagePtr* next = &ready; next != nullptr && can_run(**next);
+         next = outbox->successor_of(**next))
+      ++count;
+  });
+  return count;
 }
 
 bool OutboxTimer::is_awaited() const {
@@ -347,6 +361,7 @@ void OutboxTimer::handled(const MessagePtr& message, Now now) {
   RINGSIDE_ASSERT(std::ranges::count(in_flight_, message) == 1 && !unconfirmed_.contains(message->id));
   std::erase(in_flight_, message);
   unconfirmed_.emplace(message->id, Unconfirmed{message});
+  last_handled_ = now.wall;
   own_unconfirmed_ += message->receiver == key().name;
   key().known ? set_for_next_message(now) : set_no_later_than(now.steady, {});
 }

@@ -381,6 +381,34 @@ TEST_CASE("a message on its last attempt doesn't share the commit of the one bef
   CHECK(node.fire_all(0s) == (most_runs == 1 ? receiver + "2" : ""));
 }
 
+TEST_CASE("the store only waits for more changes if the outbox has messages that could be delivered now") {
+  Timers node;
+  std::size_t expected = 1;  // the unconfirmed message itself
+  SECTION("a backlog") {
+    node.send({node.message("b1"), node.message("b2"), node.message("c1", 0ms)});
+    expected += 3;
+  }
+  SECTION("delayed messages") {
+    node.send({node.message("b1", 1h), node.message("c1", 1h)});
+  }
+  SECTION("a paused message, and the ones behind it") {
+    node.paused.patterns = {"b1"};
+    node.send({node.message("b1"), node.message("b2")});
+  }
+  SECTION("a message that is backing off, and the ones behind it") {
+    node.send({node.message("b1"), node.message("b2")});
+    REQUIRE(node.fire_all(0s) == "b1");
+    node.refuse("b1", false, 0s);
+  }
+  node.send({node.message("a1")});
+  REQUIRE_THAT(node.fire_all(0s), Catch::EndsWith("a1"));
+  node.outboxes.handled(node.table, node.in_flight.at("a1"), node.now);
+  node.edit("k", {.operations = message_ops({node.message("d1", 1h)})});
+  Batch batch;
+  REQUIRE(node.table.take_writes(batch, node.now.steady) == 1);
+  CHECK(batch.queued == expected);
+}
+
 TEST_CASE("a parked message stays parked if its id has run in another queue meanwhile") {
   Timers node;
   messages::MessageChange sent = node.message("a1", 0ms, "limited");
