@@ -53,7 +53,8 @@ bool has_result(const std::future<T>& result) {
 
 // --- Requests to the nodes. They block, so they run on helper threads.
 
-using Nodes = std::map<int, Address>;  // API addresses by node number
+using Nodes = std::map<int, Address>;         // API addresses by node number
+using Failures = std::map<int, std::string>;  // error messages by node number
 
 // The state of the cluster as the nodes report it at one time.
 struct Sample {
@@ -108,19 +109,19 @@ Sample take_sample(const Nodes& nodes) {
 }
 
 // Partitions the cluster by making the nodes in `side` and the remaining nodes drop their traffic to each
-// other. An empty `side` heals the partition. Returns a description of any failures, or "" on success.
-std::string apply_partition(const Nodes& nodes, const std::set<int>& side) {
-  std::string faults;
+// other. An empty `side` heals the partition.
+Failures apply_partition(const Nodes& nodes, const std::set<int>& side) {
+  Failures failures;
   for (const auto& [number, at] : nodes) {
     try {
       set_fault(at, "*", false);
       for (const auto& [other, ignored] : nodes)
         if (side.contains(other) != side.contains(number)) set_fault(at, "n" + std::to_string(other), true);
     } catch (const Stop& stop) {
-      faults += (faults.empty() ? "n" : "; n") + std::to_string(number) + ": " + stop.what();
+      failures[number] = stop.what();
     }
   }
-  return faults;
+  return failures;
 }
 
 // Sends requests for random keys to some nodes, from a few threads.
@@ -218,9 +219,10 @@ struct Host {
   std::string api;              // URL of the daemon's API
   std::array<pid_t, 2> pids{};  // process ids, indexed by Child; 0: not running
   bool ready = false;           // the node's API has responded since its start
-  bool partitioned = false;     // the current partition has been sent to the node
   std::uint64_t requests = 0;   // the node's request count at the last sample
   std::optional<std::uint64_t> requests_per_second{};
+  // The DevCluster::partition() that the node has applied; nullopt: it must be sent again.
+  std::optional<std::set<int>> partition{std::in_place};
   pid_t& pid(Child child) { return pids[static_cast<std::size_t>(child)]; }
 };
 
@@ -255,8 +257,7 @@ class DevSession {
                         [this](int) { apply_input({Operation::quit}); });
     if (sources[1].revents != 0) read_input();
     if (has_result(pending_sample_)) on_sample(pending_sample_.get());
-    if (const auto fault = has_result(pending_partition_) ? pending_partition_.get() : ""; !fault.empty())
-      show_message("could not disconnect or reconnect every node: " + fault);
+    if (has_result(pending_partition_)) on_partition_sent(pending_partition_.get());
     if (!pending_partition_.valid() && std::exchange(partition_changed_, false)) start_partition();
     if (Clock::now() >= next_sample_) start_sample();
     if (cluster_.next_deadline() <= Clock::now()) step_cluster(&DevCluster::on_deadline);
@@ -271,7 +272,10 @@ class DevSession {
         if (host.pid(child) != pid) continue;
         if (run::is_group_alive(pid)) run::signal_group(pid, SIGKILL);  // kills leftover child processes
         host.pid(child) = 0;
-        if (child == Child::daemon) host.ready = host.partitioned = false;
+        if (child == Child::daemon) {
+          host.ready = false;
+          host.partition.emplace();
+        }
         return step_cluster(&DevCluster::on_ended, node, child, end);
       }
   }
@@ -411,9 +415,9 @@ class DevSession {
       host.requests = requests;
       host.ready = true;
     }
-    // Sends the partition again if a node has started since it was last sent.
+    // A node misses a change of the partition if it is stopped, down or slow at the time.
     for (const auto& [number, requests] : sample_.requests)
-      if (!cluster_.partition().empty() && !hosts_.at(number).partitioned) partition_changed_ = true;
+      if (hosts_.at(number).partition != cluster_.partition()) partition_changed_ = true;
     load_shown_ = load_.take_count();
     const std::string seen = summary(true);
     if (!key_input_.active() && !cluster_.quitting() && std::exchange(last_summary_, seen) != seen)
@@ -423,8 +427,18 @@ class DevSession {
   // Sends the partition only to nodes that have responded: the others do not know the members' names yet.
   void start_partition() {
     const Nodes nodes = running_nodes(true);
-    for (const auto& [number, ignored] : nodes) hosts_.at(number).partitioned = true;
+    for (auto& [number, host] : hosts_)
+      host.partition = nodes.contains(number) ? std::optional(cluster_.partition()) : std::nullopt;
     pending_partition_ = std::async(std::launch::async, apply_partition, nodes, cluster_.partition());
+  }
+
+  void on_partition_sent(const Failures& failures) {
+    for (const auto& [number, reason] : failures) {
+      hosts_.at(number).partition.reset();
+      if (!last_failures_.contains(number))
+        show_message("could not disconnect or reconnect " + node_name(number) + " yet: " + reason);
+    }
+    last_failures_ = failures;
   }
 
   // --- the screen
@@ -496,7 +510,8 @@ class DevSession {
   LoadGenerator load_;
   std::future<Sample> pending_sample_;
   // The apply_partition() call in progress. Only one runs at a time, so that changes are applied in order.
-  std::future<std::string> pending_partition_;
+  std::future<Failures> pending_partition_;
+  Failures last_failures_;          // of the previous call, so that a retry doesn't repeat its message
   bool partition_changed_ = false;  // the partition has changed since pending_partition_ began
 };
 

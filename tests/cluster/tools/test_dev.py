@@ -97,13 +97,17 @@ class Dev(unittest.TestCase):
         self.assertEqual(lines.child.wait(20), 0)
         self.assertEqual([pid for pid in pids if alive(pid)], [])
 
+    def wait_for_apps(self, port, count):
+        """A member counts as alive before its app is up. If it is cut off then, it is shown as `leave` and never as `faulty`."""
+        wait_until(lambda: len(fetch(port, "/v1/ring").json()["members"]) == count, 30, "all have an app")
+
     def test_a_cluster_comes_up_and_its_nodes_die_hang_and_come_back(self):
         dev = self.start("-n", "3")
         logs = pathlib.Path(dev.expect(r"are in (\S+) until")[1])
         dev.expect(r"3 nodes running, 3 answering, one view: n1 alive, n2 alive, n3 alive\n")
         ports = dev.table()
         self.assertEqual(sorted(ports), ["n1", "n2", "n3"])
-        wait_until(lambda: len(fetch(ports["n1"], "/v1/ring").json()["members"]) == 3, 10, "all have an app")
+        self.wait_for_apps(ports["n1"], 3)
         answer = fetch(ports["n1"], route("k", "/x"))
         self.assertEqual(answer.json()["app"], answer["Ringside-Owner"])
         dev.order("kill 2")
@@ -112,6 +116,7 @@ class Dev(unittest.TestCase):
         dev.order("continue 2")
         dev.expect(r"n2 is started\n")
         dev.expect(r"3 answering, one view: n1 alive, n2 alive, n3 alive\n")
+        self.wait_for_apps(ports["n1"], 3)
         dev.order("partition 2")
         dev.expect(r"disconnected from the others: n2\n")
         wait_until(lambda: {m["name"]: m["status"] for m in fetch(ports["n1"], "/v1/members").json()["members"]}["n2"] == "faulty",
@@ -132,6 +137,22 @@ class Dev(unittest.TestCase):
         self.assertTrue((logs / "n4.log").exists())
         self.quit(dev)
         self.assertFalse(logs.exists())
+
+    def test_a_node_that_was_stopped_learns_how_the_partition_has_changed(self):
+        def dropped_by(node):
+            return len(fetch(ports[node], "/v1/faults").json()["faults"])
+
+        dev = self.start("-n", "3")
+        dev.expect(r"3 answering, one view: n1 alive, n2 alive, n3 alive\n")
+        ports = dev.table()
+        dev.order("partition 2")
+        wait_until(lambda: dropped_by("n2") == 2, 30, "n2 drops its traffic to the others")
+        dev.order("stop 2")
+        dev.order("heal")
+        dev.expect(r"2 answering")
+        dev.order("continue 2")
+        wait_until(lambda: [dropped_by(node) for node in ports] == [0, 0, 0], 30, "no node drops any traffic")
+        self.quit(dev)
 
     def test_load_is_answered(self):
         dev = self.start("-n", "2")
