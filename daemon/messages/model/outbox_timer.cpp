@@ -150,8 +150,9 @@ bool OutboxTimer::has_own_delivery() const {
   return own_unconfirmed_ > 0 || std::ranges::count(in_flight_, key().name, &Message::receiver) > 0;
 }
 
-// Only messages that could be delivered now count. The store would otherwise delay each of the key's commits to wait for
-// changes that may be hours away.
+// Leaves out messages that are delayed, paused or backing off, and those behind them. The store would otherwise delay each
+// of the key's commits to wait for changes that may be hours away. There is no clock here, but an unconfirmed delivery
+// means that `last_handled_` is recent. Counting stops once there are enough for a group commit.
 std::size_t OutboxTimer::expected_changes() const {
   if (unconfirmed_.empty()) return 0;
   const OutboxPtr outbox = outbox_of(key().row.parts);
@@ -161,7 +162,8 @@ std::size_t OutboxTimer::expected_changes() const {
   };
   std::size_t count = 0;
   for_each_ready(outbox, [&](const MessagePtr& ready) {
-    for (const MessagePtr* next = &ready; next != nullptr && can_run(**next);
+    for (const MessagePtr* next = &ready;
+         count < limits::commit_siblings && next != nullptr && can_run(**next);
          next = outbox->successor_of(**next))
       ++count;
   });

@@ -154,7 +154,7 @@ class OutboxTimer final : public keys::Timer, public keys::Attachment {
   std::vector<MessagePtr> in_flight_, parked_;
   boost::unordered_flat_map<keys::RepeatId, Unconfirmed, IdHash> unconfirmed_;
   std::size_t own_unconfirmed_ = 0;  // how many of those are for the key itself
-  WallTime last_handled_{};          // when the latest of them became unconfirmed
+  WallTime last_handled_{};          // the time of the latest call of handled()
   WallTime listed_due_{};            // the due time that a poll of the store has reported
   Backoff backoff_;
 };

@@ -381,7 +381,7 @@ TEST_CASE("a message on its last attempt doesn't share the commit of the one bef
   CHECK(node.fire_all(0s) == (most_runs == 1 ? receiver + "2" : ""));
 }
 
-TEST_CASE("the store only waits for more changes if the outbox has messages that could be delivered now") {
+TEST_CASE("the store doesn't wait for the changes of messages that are delayed, paused or backing off") {
   Timers node;
   std::size_t expected = 1;  // the unconfirmed message itself
   SECTION("a backlog") {
