@@ -53,8 +53,7 @@ bool has_result(const std::future<T>& result) {
 
 // --- Requests to the nodes. They block, so they run on helper threads.
 
-using Nodes = std::map<int, Address>;         // API addresses by node number
-using Failures = std::map<int, std::string>;  // error messages by node number
+using Nodes = std::map<int, Address>;  // API addresses by node number
 
 // The state of the cluster as the nodes report it at one time.
 struct Sample {
@@ -108,20 +107,28 @@ Sample take_sample(const Nodes& nodes) {
   return sample;
 }
 
-// Partitions the cluster by making the nodes in `side` and the remaining nodes drop their traffic to each
-// other. An empty `side` heals the partition.
-Failures apply_partition(const Nodes& nodes, const std::set<int>& side) {
-  Failures failures;
-  for (const auto& [number, at] : nodes) {
+// Whether a node drops its traffic to another one. It is unknown after a call to change it has failed.
+enum class Link : std::uint8_t { open, cut, unknown };
+
+struct LinkChange {
+  int from, to;
+  Address api;            // of the node `from`
+  Link wanted;            // open or cut
+  bool is_heal;           // all of the node's links should be open
+  bool is_retry;          // the previous attempt has failed
+  std::string failure{};  // why this attempt has failed; empty: it hasn't
+};
+
+// A heal doesn't name the other node, which may have been dead long enough to be forgotten.
+std::vector<LinkChange> change_links(std::vector<LinkChange> changes) {
+  for (LinkChange& each : changes) {
     try {
-      set_fault(at, "*", false);
-      for (const auto& [other, ignored] : nodes)
-        if (side.contains(other) != side.contains(number)) set_fault(at, "n" + std::to_string(other), true);
+      set_fault(each.api, each.is_heal ? "*" : node_name(each.to), each.wanted == Link::cut);
     } catch (const Stop& stop) {
-      failures[number] = stop.what();
+      each.failure = stop.what();
     }
   }
-  return failures;
+  return changes;
 }
 
 // Sends requests for random keys to some nodes, from a few threads.
@@ -221,8 +228,7 @@ struct Host {
   bool ready = false;           // the node's API has responded since its start
   std::uint64_t requests = 0;   // the node's request count at the last sample
   std::optional<std::uint64_t> requests_per_second{};
-  // The DevCluster::partition() that the node has applied; nullopt: it must be sent again.
-  std::optional<std::set<int>> partition{std::in_place};
+  std::map<int, Link> links{};  // by the number of the other node, including the changes in progress
   pid_t& pid(Child child) { return pids[static_cast<std::size_t>(child)]; }
 };
 
@@ -250,15 +256,15 @@ class DevSession {
     std::array<pollfd, 2> sources{
         {{signals_.get(), POLLIN, 0}, {input_open_ ? STDIN_FILENO : -1, POLLIN, 0}}};
     const Instant next =
-        pending_sample_.valid() || pending_partition_.valid() ? Clock::now() + result_period : next_sample_;
+        pending_sample_.valid() || pending_links_.valid() ? Clock::now() + result_period : next_sample_;
     run::poll_until(sources, std::min(cluster_.next_deadline(), next));
     if (sources[0].revents != 0)
       run::read_signals(signals_, std::bind_front(&DevSession::on_process_exit, this),
                         [this](int) { apply_input({Operation::quit}); });
     if (sources[1].revents != 0) read_input();
     if (has_result(pending_sample_)) on_sample(pending_sample_.get());
-    if (has_result(pending_partition_)) on_partition_sent(pending_partition_.get());
-    if (!pending_partition_.valid() && std::exchange(partition_changed_, false)) start_partition();
+    if (has_result(pending_links_)) on_links_changed(pending_links_.get());
+    if (!pending_links_.valid() && std::exchange(should_update_links_, false)) update_links();
     if (Clock::now() >= next_sample_) start_sample();
     if (cluster_.next_deadline() <= Clock::now()) step_cluster(&DevCluster::on_deadline);
     if (key_input_.active()) draw();
@@ -274,7 +280,7 @@ class DevSession {
         host.pid(child) = 0;
         if (child == Child::daemon) {
           host.ready = false;
-          host.partition.emplace();
+          host.links.clear();
         }
         return step_cluster(&DevCluster::on_ended, node, child, end);
       }
@@ -350,7 +356,7 @@ class DevSession {
     if (pid != 0) run::signal_group(pid, signal.number);
   }
   void perform(const SwitchLoad&) { load_.set_nodes(cluster_.loading() ? running_nodes() : Nodes()); }
-  void perform(const Partition&) { partition_changed_ = true; }
+  void perform(const Partition&) { should_update_links_ = true; }
   void perform(const ShowStatus&) {
     if (!key_input_.active()) cli_.out << status_table() << std::flush;
   }
@@ -415,30 +421,36 @@ class DevSession {
       host.requests = requests;
       host.ready = true;
     }
-    // A node misses a change of the partition if it is stopped, down or slow at the time.
-    for (const auto& [number, requests] : sample_.requests)
-      if (hosts_.at(number).partition != cluster_.partition()) partition_changed_ = true;
+    should_update_links_ = true;  // a node may have started, continued or missed a change
     load_shown_ = load_.take_count();
     const std::string seen = summary(true);
     if (!key_input_.active() && !cluster_.quitting() && std::exchange(last_summary_, seen) != seen)
       show_message(seen);
   }
 
-  // Sends the partition only to nodes that have responded: the others do not know the members' names yet.
-  void start_partition() {
-    const Nodes nodes = running_nodes(true);
-    for (auto& [number, host] : hosts_)
-      host.partition = nodes.contains(number) ? std::optional(cluster_.partition()) : std::nullopt;
-    pending_partition_ = std::async(std::launch::async, apply_partition, nodes, cluster_.partition());
+  // Cuts the links that cross the partition, and opens all others. A node that hasn't responded yet is left for later,
+  // because the others don't know its name.
+  void update_links() {
+    const std::set<int>& side = cluster_.partition();
+    std::vector<LinkChange> changes;
+    for (const auto& [from, api] : running_nodes(true))
+      for (const auto& [to, other] : hosts_) {
+        const Link wanted = side.contains(from) == side.contains(to) ? Link::open : Link::cut;
+        if (wanted == Link::cut && !other.ready) continue;
+        if (const Link before = std::exchange(hosts_.at(from).links[to], wanted); before != wanted)
+          changes.push_back({from, to, api, wanted, side.empty(), before == Link::unknown});
+      }
+    if (!changes.empty()) pending_links_ = std::async(std::launch::async, change_links, std::move(changes));
   }
 
-  void on_partition_sent(const Failures& failures) {
-    for (const auto& [number, reason] : failures) {
-      hosts_.at(number).partition.reset();
-      if (!last_failures_.contains(number))
-        show_message("could not disconnect or reconnect " + node_name(number) + " yet: " + reason);
+  void on_links_changed(const std::vector<LinkChange>& changes) {
+    for (const LinkChange& each : changes) {
+      if (each.failure.empty()) continue;
+      hosts_.at(each.from).links[each.to] = Link::unknown;
+      if (!each.is_retry)
+        show_message("could not " + std::string(each.wanted == Link::cut ? "disconnect " : "reconnect ") +
+                     node_name(each.from) + " and " + node_name(each.to) + ", will retry: " + each.failure);
     }
-    last_failures_ = failures;
   }
 
   // --- the screen
@@ -509,10 +521,9 @@ class DevSession {
   std::optional<int> exit_code_;
   LoadGenerator load_;
   std::future<Sample> pending_sample_;
-  // The apply_partition() call in progress. Only one runs at a time, so that changes are applied in order.
-  std::future<Failures> pending_partition_;
-  Failures last_failures_;          // of the previous call, so that a retry doesn't repeat its message
-  bool partition_changed_ = false;  // the partition has changed since pending_partition_ began
+  // The change_links() call in progress. Only one runs at a time, so that changes are applied in order.
+  std::future<std::vector<LinkChange>> pending_links_;
+  bool should_update_links_ = false;  // as soon as that call has ended
 };
 
 // Rejects options that must differ between nodes, since the user's settings apply to all of them.

@@ -4,6 +4,7 @@ The kernel kills every child when its parent dies, unless it was started with ke
 never relies on a fixed time.
 """
 import atexit
+import contextlib
 import ctypes
 import os
 import random
@@ -50,6 +51,21 @@ def reserve_ports():
         _ports.extend(random.SystemRandom().sample(range(first, first + _PORTS_IN_BLOCK), _PORTS_IN_BLOCK))
         return
     raise OSError("all blocks of ports are reserved by tests")
+
+
+def reserve_default_ports():
+    """Returns a socket that reserves the ports from 7600 until it is closed, after waiting for any test that has them.
+    `ringside run` and `ringside dev` take those ports if they look free, even those of a node that another test is restarting."""
+    lock = socket.socket(socket.AF_UNIX)
+
+    def bind():
+        with contextlib.suppress(OSError):
+            lock.bind("\0ringside-test-ports-7600")
+            return True
+        return False
+
+    wait_until(bind, 240, "no other test uses the default ports")
+    return lock
 
 
 @atexit.register

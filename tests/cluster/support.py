@@ -13,7 +13,7 @@ import unittest
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "scripts" / "lib"))
 from cluster import Cluster, clean_environment, fetch, route  # noqa: E402,F401
-from processes import Timeout, cpu_seconds, free_port, resident_bytes, wait_until  # noqa: E402,F401
+from processes import Timeout, cpu_seconds, free_port, reserve_default_ports, resident_bytes, wait_until  # noqa: E402,F401
 
 BINARY = pathlib.Path(os.environ.get("RINGSIDE_BINARY", ROOT / "build" / "release" / "ringside")).resolve()
 ECHO = [sys.executable, ROOT / "tests" / "apps" / "echo.py"]

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import mixed  # noqa: F401 (finds `support`)
 import peers
 from processes import Process
-from support import BINARY, ROOT, clean_environment, fetch, route, wait_until
+from support import BINARY, ROOT, clean_environment, fetch, reserve_default_ports, route, wait_until
 
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 from otlp import Receiver  # noqa: E402
@@ -22,6 +22,7 @@ WAIT_SECONDS = 60  # seconds: a bound, not an expectation
 class TracedApp(unittest.TestCase):
     def setUp(self):
         packages = peers.need("frameworks/fastapi")
+        self.enterContext(reserve_default_ports())
         self.receiver = self.enterContext(Receiver()).start()
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="ringside-test-")))
         environment = {**clean_environment(), "XDG_RUNTIME_DIR": str(folder), "XDG_STATE_HOME": str(folder),

@@ -19,7 +19,7 @@ import pytest
 
 from dapr import actor_cases
 from stores import store_of
-from support import ACTORS, ClusterTest, free_port, run, serve, wait_until
+from support import ACTORS, ClusterTest, free_port, reserve_default_ports, run, serve, wait_until
 import daprd
 from postgres import Postgres, programs
 from processes import Process, accepts
@@ -304,6 +304,7 @@ class Hosts(ClusterTest):
         script = ("import os; print(*(os.environ[name] for name in ('DAPR_HTTP_PORT', 'DAPR_GRPC_PORT', 'APP_ID')), "
                   "os.environ['APP_PORT'] == os.environ['PORT'])")
         port = free_port()
+        self.enterContext(reserve_default_ports())
         environment = {"XDG_RUNTIME_DIR": str(self.folder), "XDG_STATE_HOME": str(self.folder)}
         code, output, _ = run("run", "--app-id", "shop", "--listen-dapr", f"127.0.0.1:{port}", "--state", "--workers", "1", "--",
                               sys.executable, "-c", script, timeout=30, env=environment)

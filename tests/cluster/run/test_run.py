@@ -16,7 +16,7 @@ import threading
 import unittest
 import urllib.request
 
-from support import BINARY, clean_environment, fetch, free_port, route, run, wait_until
+from support import BINARY, clean_environment, fetch, free_port, reserve_default_ports, route, run, wait_until
 from postgres import Postgres, programs
 from processes import Process, accepts
 
@@ -61,6 +61,7 @@ def command_line(pid):
 
 class Run(unittest.TestCase):
     def setUp(self):
+        self.enterContext(reserve_default_ports())
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="ringside-test-"))
         self.addCleanup(shutil.rmtree, self.folder)
         self.runtime = self.folder / "runtime"

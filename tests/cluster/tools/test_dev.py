@@ -12,7 +12,7 @@ import tempfile
 import time
 import unittest
 
-from support import BINARY, clean_environment, fetch, route, wait_until
+from support import BINARY, clean_environment, fetch, reserve_default_ports, route, wait_until
 
 
 def tree(pid):
@@ -75,6 +75,7 @@ class Lines:
 
 class Dev(unittest.TestCase):
     def setUp(self):
+        self.enterContext(reserve_default_ports())
         folder = tempfile.mkdtemp(prefix="ringside-test-")
         self.addCleanup(shutil.rmtree, folder)
         self.environment = {**clean_environment(), "TMPDIR": folder}  # a killed one leaves its logs behind
@@ -112,7 +113,7 @@ class Dev(unittest.TestCase):
         self.assertEqual(answer.json()["app"], answer["Ringside-Owner"])
         dev.order("kill 2")
         dev.expect(r"n2 is killed\n")
-        dev.expect(r"n2 faulty")
+        dev.expect(r"2 nodes running.*n2 faulty")  # its app has exited too
         dev.order("continue 2")
         dev.expect(r"n2 is started\n")
         dev.expect(r"3 answering, one view: n1 alive, n2 alive, n3 alive\n")
@@ -149,9 +150,25 @@ class Dev(unittest.TestCase):
         wait_until(lambda: dropped_by("n2") == 2, 30, "n2 drops its traffic to the others")
         dev.order("stop 2")
         dev.order("heal")
-        dev.expect(r"2 answering")
+        dev.expect(r"2 nodes running, 2 answering")
         dev.order("continue 2")
         wait_until(lambda: [dropped_by(node) for node in ports] == [0, 0, 0], 30, "no node drops any traffic")
+        self.quit(dev)
+
+    def test_a_node_that_restarts_during_a_partition_does_not_reopen_it(self):
+        dev = self.start("-n", "2")
+        logs = pathlib.Path(dev.expect(r"are in (\S+) until")[1])
+        dev.expect(r"2 answering, one view: n1 alive, n2 alive\n")
+        ports = dev.table()
+        dev.order("partition 2")
+        wait_until(lambda: fetch(ports["n1"], "/v1/faults").json()["faults"], 30, "n1 drops its traffic to n2")
+        dev.order("kill 2")
+        dev.expect(r"1 node running")
+        dev.order("continue 2")
+        dev.expect(r"could not disconnect n2 and n1, will retry: .*no member is called 'n1'")  # since it can't join
+        self.assertNotIn("fault_mended", (logs / "n1.log").read_text())
+        dev.order("heal")
+        dev.expect(r"2 answering, one view: n1 alive, n2 alive\n", 60)
         self.quit(dev)
 
     def test_load_is_answered(self):
@@ -175,6 +192,7 @@ class Dev(unittest.TestCase):
         dev = self.start("-n", "2", "--", "sh", "-c", 'echo "I am $RINGSIDE_NODE_NAME"; PORT={port} exec ' + str(BINARY) + " echo")
         logs = pathlib.Path(dev.expect(r"are in (\S+) until")[1])
         dev.expect(r"2 answering, one view: n1 alive, n2 alive\n")
+        self.wait_for_apps(dev.table()["n1"], 2)
         for name in ("n1", "n2"):
             self.assertIn(f"I am {name}\n", (logs / f"{name}.log").read_text())
         self.quit(dev)
