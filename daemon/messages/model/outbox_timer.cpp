@@ -3,8 +3,10 @@
 #include "daemon/messages/model/outbox_timer.hpp"
 
 #include <algorithm>
+#include <boost/unordered/unordered_flat_set.hpp>
 
 #include "daemon/base/assert.hpp"
+#include "daemon/base/text_hash.hpp"
 #include "daemon/messages/limits.hpp"
 #include "daemon/messages/model/retry_policy.hpp"
 
@@ -150,11 +152,19 @@ bool OutboxTimer::has_own_delivery() const {
   return own_unconfirmed_ > 0 || std::ranges::count(in_flight_, key().name, &Message::receiver) > 0;
 }
 
-// Leaves out messages that are delayed, paused or backing off, and those behind them. The store would otherwise delay each
-// of the key's commits to wait for changes that may be hours away. There is no clock here, but an unconfirmed delivery
-// means that `last_handled_` is recent. Counting stops once there are enough for a group commit.
+// The store delays the key's commits to wait for these changes, so messages that may be hours away must not count. We
+// only know that a backlog is moving if it has an unconfirmed delivery, in the same queue or in order to the same receiver.
+// Any other may be waiting for a rate limit or a slow handler. Counting stops once there is enough for a group commit.
 std::size_t OutboxTimer::expected_changes() const {
   if (unconfirmed_.empty()) return 0;
+  boost::unordered_flat_set<std::string_view, TextHash> queues, receivers;
+  for (const auto& [id, each] : unconfirmed_) {
+    queues.insert(each.message->queue);
+    if (each.message->keeps_order) receivers.insert(each.message->receiver);
+  }
+  const auto is_moving = [&](const Message& first) {
+    return queues.contains(first.queue) || (first.keeps_order && receivers.contains(first.receiver));
+  };
   const OutboxPtr outbox = outbox_of(key().row.parts);
   const PausedPathsPtr paused = context_.paused();
   const auto can_run = [&](const Message& message) {
@@ -162,6 +172,7 @@ std::size_t OutboxTimer::expected_changes() const {
   };
   std::size_t count = 0;
   for_each_ready(outbox, [&](const MessagePtr& ready) {
+    if (count >= limits::commit_siblings || !is_moving(*ready)) return;
     for (const MessagePtr* next = &ready;
          count < limits::commit_siblings && next != nullptr && can_run(**next);
          next = outbox->successor_of(**next))

@@ -381,7 +381,7 @@ TEST_CASE("a message on its last attempt doesn't share the commit of the one bef
   CHECK(node.fire_all(0s) == (most_runs == 1 ? receiver + "2" : ""));
 }
 
-TEST_CASE("the store doesn't wait for the changes of messages that are delayed, paused or backing off") {
+TEST_CASE("the store doesn't wait for the changes of messages that may be far off") {
   Timers node;
   std::size_t expected = 1;  // the unconfirmed message itself
   SECTION("a backlog") {
@@ -390,6 +390,9 @@ TEST_CASE("the store doesn't wait for the changes of messages that are delayed, 
   }
   SECTION("delayed messages") {
     node.send({node.message("b1", 1h), node.message("c1", 1h)});
+  }
+  SECTION("a backlog in another queue, which isn't moving") {
+    node.send({node.message("b1", {}, "slow"), node.message("b2", {}, "slow")});
   }
   SECTION("a paused message, and the ones behind it") {
     node.paused.patterns = {"b1"};
@@ -407,6 +410,18 @@ TEST_CASE("the store doesn't wait for the changes of messages that are delayed, 
   Batch batch;
   REQUIRE(node.table.take_writes(batch, node.now.steady) == 1);
   CHECK(batch.queued == expected);
+}
+
+TEST_CASE("the store waits for the changes of a key's own ordered messages, whichever queues they are in") {
+  Timers node;
+  node.send(
+      {node.message("k1", {}, "first"), node.message("k2", {}, "second"), node.message("k3", {}, "third")});
+  const messages::Due first = node.take_due(0s).value();
+  node.edit("k", {.delivered = first.message->id});
+  node.outboxes.handled(node.table, first, node.now);
+  Batch batch;
+  REQUIRE(node.table.take_writes(batch, node.now.steady) == 1);
+  CHECK(batch.queued == 2);
 }
 
 TEST_CASE("a parked message stays parked if its id has run in another queue meanwhile") {
