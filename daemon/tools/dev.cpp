@@ -42,7 +42,8 @@ constexpr Millis load_pause = 40ms;  // pause of each load thread between two re
 constexpr std::uint64_t load_threads = 4;
 constexpr std::size_t messages_shown = 6;
 constexpr char interrupt_key = 3, escape_key = 27;
-constexpr std::array state_names{"running", "stopped", "draining", "ended"};  // indexed by NodeState
+// Indexed by NodeState.
+constexpr std::array state_names{"running", "stopped", "draining", "killed", "restarting", "ended"};
 constexpr const char* keys_help =
     "1-9 select  k kill  s stop  c continue  p partition  h heal  l load  + add  - drain  q quit";
 
@@ -112,11 +113,10 @@ enum class Link : std::uint8_t { open, cut, unknown };
 
 struct LinkChange {
   int from, to;
-  Address api;            // of the node `from`
-  Link wanted;            // open or cut
-  bool is_heal;           // all of the node's links should be open
-  bool is_retry;          // the previous attempt has failed
-  std::string failure{};  // why this attempt has failed; empty: it hasn't
+  Address api;   // of the node `from`
+  Link wanted;   // open or cut
+  bool is_heal;  // all of the node's links should be open
+  std::optional<Stop> failure{};
 };
 
 // A heal doesn't name the other node, which may have been dead long enough to be forgotten.
@@ -125,7 +125,7 @@ std::vector<LinkChange> change_links(std::vector<LinkChange> changes) {
     try {
       set_fault(each.api, each.is_heal ? "*" : node_name(each.to), each.wanted == Link::cut);
     } catch (const Stop& stop) {
-      each.failure = stop.what();
+      each.failure = stop;
     }
   }
   return changes;
@@ -356,7 +356,10 @@ class DevSession {
     if (pid != 0) run::signal_group(pid, signal.number);
   }
   void perform(const SwitchLoad&) { load_.set_nodes(cluster_.loading() ? running_nodes() : Nodes()); }
-  void perform(const Partition&) { should_update_links_ = true; }
+  void perform(const Partition&) {
+    should_update_links_ = true;
+    link_messages_.clear();
+  }
   void perform(const ShowStatus&) {
     if (!key_input_.active()) cli_.out << status_table() << std::flush;
   }
@@ -437,19 +440,24 @@ class DevSession {
       for (const auto& [to, other] : hosts_) {
         const Link wanted = side.contains(from) == side.contains(to) ? Link::open : Link::cut;
         if (wanted == Link::cut && !other.ready) continue;
-        if (const Link before = std::exchange(hosts_.at(from).links[to], wanted); before != wanted)
-          changes.push_back({from, to, api, wanted, side.empty(), before == Link::unknown});
+        if (std::exchange(hosts_.at(from).links[to], wanted) != wanted)
+          changes.push_back({from, to, api, wanted, side.empty()});
       }
     if (!changes.empty()) pending_links_ = std::async(std::launch::async, change_links, std::move(changes));
   }
 
   void on_links_changed(const std::vector<LinkChange>& changes) {
     for (const LinkChange& each : changes) {
-      if (each.failure.empty()) continue;
+      if (!each.failure) continue;
       hosts_.at(each.from).links[each.to] = Link::unknown;
-      if (!each.is_retry)
-        show_message("could not " + std::string(each.wanted == Link::cut ? "disconnect " : "reconnect ") +
-                     node_name(each.from) + " and " + node_name(each.to) + ", will retry: " + each.failure);
+      const std::string from = node_name(each.from), to = node_name(each.to);
+      const std::string verb = each.wanted == Link::cut ? "disconnect" : "reconnect";
+      // A node that started during the partition has never heard of the other side, which drops its traffic anyway.
+      const std::string text =
+          each.failure->code() == not_found
+              ? from + " hasn't heard of " + to + " yet, and will " + verb + " when it does"
+              : "could not " + verb + " " + from + " and " + to + ", will retry: " + each.failure->what();
+      if (link_messages_.insert(text).second) show_message(text);
     }
   }
 
@@ -524,6 +532,8 @@ class DevSession {
   // The change_links() call in progress. Only one runs at a time, so that changes are applied in order.
   std::future<std::vector<LinkChange>> pending_links_;
   bool should_update_links_ = false;  // as soon as that call has ended
+  std::set<std::string>
+      link_messages_;  // shown since the partition changed, so that retries don't repeat them
 };
 
 // Rejects options that must differ between nodes, since the user's settings apply to all of them.

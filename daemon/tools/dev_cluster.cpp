@@ -92,6 +92,7 @@ void DevCluster::on_input(Instant now, const DevInput& input, DevOutbox& out) {
     case Operation::kill:
       if (at(node).state == NodeState::ended)
         return say_about_node(out, node, "has already exited; press c to start it");
+      at(node).state = NodeState::killed;
       signal(node, SIGKILL, out);
       return say_about_node(out, node, "is killed");
     case Operation::stop:
@@ -129,6 +130,10 @@ void DevCluster::resume(int node, DevOutbox& out) {
   Node& target = at(node);
   if (target.state == NodeState::draining)
     return say_about_node(out, node, "is draining; press c to start it once it has exited");
+  if (target.state == NodeState::killed || target.state == NodeState::restarting) {
+    target.state = NodeState::restarting;
+    return;
+  }
   if (target.state == NodeState::stopped) {
     signal(node, SIGCONT, out);
     say_about_node(out, node, "continues");
@@ -143,6 +148,8 @@ void DevCluster::resume(int node, DevOutbox& out) {
 void DevCluster::drain(Instant now, int node, DevOutbox& out) {
   Node& target = at(node);
   if (target.state == NodeState::ended) return say_about_node(out, node, "has already exited");
+  if (target.state == NodeState::killed || target.state == NodeState::restarting)
+    return say_about_node(out, node, "is not running");
   if (target.state == NodeState::draining) return say_about_node(out, node, "is already draining");
   if (target.state == NodeState::stopped) signal(node, SIGCONT, out);
   target.state = NodeState::draining;
@@ -169,8 +176,8 @@ void DevCluster::on_ended(Instant now, int node, Child child, run::End end, DevO
   Node& target = at(node);
   target.up[static_cast<std::size_t>(child)] = false;
   if (!target.has_any_process()) {
-    target.state = NodeState::ended;
     target.deadline = never;
+    if (std::exchange(target.state, NodeState::ended) == NodeState::restarting) return resume(node, out);
   }
   if (quitting_) {
     if (std::ranges::none_of(nodes_, &Node::has_any_process)) out.emplace_back(run::Exit{0});
@@ -182,6 +189,7 @@ void DevCluster::on_ended(Instant now, int node, Child child, run::End end, DevO
     out.emplace_back(SignalChild{node, Child::app, SIGTERM});
     target.deadline = now + drain_timeout_;
   } else if (child == Child::daemon && target.has(Child::app)) {
+    if (target.state != NodeState::restarting) target.state = NodeState::killed;
     out.emplace_back(SignalChild{node, Child::app, SIGKILL});  // the app dies with its daemon, as in a crash
   }
 }

@@ -26,7 +26,8 @@ using run::Child;
   return "n" + std::to_string(number);
 }
 
-enum class NodeState : std::uint8_t { running, stopped, draining, ended };
+// A node is `killed` until both of its processes have exited, or `restarting` if it should then be started again.
+enum class NodeState : std::uint8_t { running, stopped, draining, killed, restarting, ended };
 
 enum class Operation : std::uint8_t { kill, stop, resume, partition, heal, load, add, drain, quit, status };
 

@@ -113,7 +113,7 @@ class Dev(unittest.TestCase):
         self.assertEqual(answer.json()["app"], answer["Ringside-Owner"])
         dev.order("kill 2")
         dev.expect(r"n2 is killed\n")
-        dev.expect(r"2 nodes running.*n2 faulty")  # its app has exited too
+        dev.expect(r"n2 faulty")
         dev.order("continue 2")
         dev.expect(r"n2 is started\n")
         dev.expect(r"3 answering, one view: n1 alive, n2 alive, n3 alive\n")
@@ -163,9 +163,8 @@ class Dev(unittest.TestCase):
         dev.order("partition 2")
         wait_until(lambda: fetch(ports["n1"], "/v1/faults").json()["faults"], 30, "n1 drops its traffic to n2")
         dev.order("kill 2")
-        dev.expect(r"1 node running")
         dev.order("continue 2")
-        dev.expect(r"could not disconnect n2 and n1, will retry: .*no member is called 'n1'")  # since it can't join
+        dev.expect(r"n2 hasn't heard of n1 yet")  # since it can't join
         self.assertNotIn("fault_mended", (logs / "n1.log").read_text())
         dev.order("heal")
         dev.expect(r"2 answering, one view: n1 alive, n2 alive\n", 60)

@@ -90,6 +90,27 @@ TEST_CASE("a killed node is started again by continue") {
   CHECK(story.state(2) == NodeState::running);
 }
 
+TEST_CASE("continue waits for the processes of a killed node to exit") {
+  Story story;
+  (void)story.order(Operation::kill, 2);
+  const bool is_early = GENERATE(true, false);
+  if (is_early) CHECK(story.order(Operation::resume, 2).empty());
+  (void)story.ends(2, Child::daemon);
+  if (!is_early) CHECK(story.order(Operation::resume, 2).empty());
+  SECTION("and then starts it") {
+    CHECK(story.ends(2, Child::app) == "start d2, start a2");
+    CHECK(story.state(2) == NodeState::running);
+  }
+  SECTION("unless it is killed again") {
+    (void)story.order(Operation::kill, 2);
+    CHECK(story.ends(2, Child::app).empty());
+  }
+  SECTION("or the user quits") {
+    (void)story.order(Operation::quit);
+    CHECK(story.ends(2, Child::app).empty());
+  }
+}
+
 TEST_CASE("a stopped node goes on; inputs without a number are for the selected node") {
   Story story;
   story.core.select(2);
