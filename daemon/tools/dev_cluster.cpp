@@ -132,7 +132,7 @@ void DevCluster::resume(int node, DevOutbox& out) {
     return say_about_node(out, node, "is draining; press c to start it once it has exited");
   if (target.state == NodeState::killed || target.state == NodeState::restarting) {
     target.state = NodeState::restarting;
-    return;
+    return signal(node, SIGKILL, out);  // the app missed the first one if its daemon couldn't even be started
   }
   if (target.state == NodeState::stopped) {
     signal(node, SIGCONT, out);

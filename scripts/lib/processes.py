@@ -64,7 +64,7 @@ def reserve_default_ports():
             return True
         return False
 
-    wait_until(bind, 240, "no other test uses the default ports")
+    wait_until(bind, 600, "no other test uses the default ports")  # the other one may keep them for a whole file
     return lock
 
 

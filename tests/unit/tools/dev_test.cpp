@@ -94,9 +94,9 @@ TEST_CASE("continue waits for the processes of a killed node to exit") {
   Story story;
   (void)story.order(Operation::kill, 2);
   const bool is_early = GENERATE(true, false);
-  if (is_early) CHECK(story.order(Operation::resume, 2).empty());
+  if (is_early) CHECK(story.order(Operation::resume, 2) == "d2 9, a2 9");
   (void)story.ends(2, Child::daemon);
-  if (!is_early) CHECK(story.order(Operation::resume, 2).empty());
+  if (!is_early) CHECK(story.order(Operation::resume, 2) == "a2 9");
   SECTION("and then starts it") {
     CHECK(story.ends(2, Child::app) == "start d2, start a2");
     CHECK(story.state(2) == NodeState::running);
