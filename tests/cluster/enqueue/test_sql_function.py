@@ -412,7 +412,11 @@ class Stores(Database, OwnMembers):
         self.wait(lambda: call(self.a, "GET", "/v1/state/er:4").status == 200, "the member owns keys again")
         self.command("rm", "--all", "--prefix", "er:", *address)
         self.command("rm", "--all", "one", *address)
-        self.assertEqual(self.server.sql("SELECT key FROM ringside_enqueued UNION ALL SELECT key FROM ringside_messages"), "other")
+        query = "SELECT key FROM ringside_enqueued UNION ALL SELECT key FROM ringside_messages"
+        self.assertEqual(set(self.server.sql(query).split()) - {"other"}, set())
+        # Citus reads the two tables with different snapshots, so it can find a job in both while that is being imported.
+        self.wait(lambda: self.enqueued() == 0, "the remaining job is imported")
+        self.assertEqual(self.server.sql(query), "other")
 
     def test_a_copy_without_replace_refuses_a_store_that_only_has_enqueued_jobs(self):
         self.command("check", "--write", self.store)
