@@ -531,9 +531,9 @@ class DevSession {
   std::future<Sample> pending_sample_;
   // The change_links() call in progress. Only one runs at a time, so that changes are applied in order.
   std::future<std::vector<LinkChange>> pending_links_;
-  bool should_update_links_ = false;  // as soon as that call has ended
-  std::set<std::string>
-      link_messages_;  // shown since the partition changed, so that retries don't repeat them
+  bool should_update_links_ = false;  // call update_links() once that call has ended
+  // The failures that were shown since the partition last changed, so that retries don't repeat them.
+  std::set<std::string> link_messages_;
 };
 
 // Rejects options that must differ between nodes, since the user's settings apply to all of them.

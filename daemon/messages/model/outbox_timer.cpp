@@ -152,9 +152,9 @@ bool OutboxTimer::has_own_delivery() const {
   return own_unconfirmed_ > 0 || std::ranges::count(in_flight_, key().name, &Message::receiver) > 0;
 }
 
-// The store delays the key's commits to wait for these changes, so messages that may be hours away must not count. We
-// only know that a backlog is moving if it has an unconfirmed delivery, in the same queue or in order to the same receiver.
-// Any other may be waiting for a rate limit or a slow handler. Counting stops once there is enough for a group commit.
+// Group commit waits for these changes, so messages that may be hours away must not count. A backlog only counts if its
+// queue has an unconfirmed delivery, or if it is ordered and its receiver has one. Any other may be waiting for a rate
+// limit or a slow handler. We stop counting once there are enough changes for a group commit.
 std::size_t OutboxTimer::expected_changes() const {
   if (unconfirmed_.empty()) return 0;
   boost::unordered_flat_set<std::string_view, TextHash> queues, receivers;

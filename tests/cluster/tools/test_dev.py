@@ -100,7 +100,7 @@ class Dev(unittest.TestCase):
 
     def wait_for_apps(self, port, count):
         """A member counts as alive before its app is up. If it is cut off then, it is shown as `leave` and never as `faulty`."""
-        wait_until(lambda: len(fetch(port, "/v1/ring").json()["members"]) == count, 30, "all have an app")
+        wait_until(lambda: len(fetch(port, "/v1/ring").json()["members"]) == count, 10, "all have an app")
 
     def test_a_cluster_comes_up_and_its_nodes_die_hang_and_come_back(self):
         dev = self.start("-n", "3")
