@@ -142,10 +142,15 @@ class Limits(OwnRooms):
         idle, *clients = (self.connect(key) for _ in range(271))
         for client in clients:
             with contextlib.suppress(ConnectionError):
-                client.write(unfinished)
+                client.write(unfinished + frame(PING))
+        # A worker enforces the limit every 20 ms, so the gauge only settles once all input has been read. A Pong shows that it has.
+        for client in clients:
+            with contextlib.suppress(ConnectionError):
+                client.next()
+        self.wait(lambda: metric(self.entry, "ringside_sockets_bytes") <= 256 * MIB, "the memory is within the limit")
+        self.assertGreater(metric(self.entry, "ringside_sockets_bytes"), 128 * MIB)
         self.wait(lambda: len(self.events(key, "close")) >= len(clients) - 256, "the excess is closed")
         self.assertEqual({each.headers["Ringside-Socket-Code"] for each in self.events(key, "close")}, {"1013"})
-        self.assertTrue(128 * MIB < metric(self.entry, "ringside_sockets_bytes") <= 257 * MIB)
         for client in clients:
             client.vanish()
         self.wait_totals(open=1, bytes=0)
