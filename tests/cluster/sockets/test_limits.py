@@ -143,7 +143,8 @@ class Limits(OwnRooms):
         for client in clients:
             with contextlib.suppress(ConnectionError):
                 client.write(unfinished + frame(PING))
-        # A worker enforces the limit every 20 ms, so the gauge only settles once all input has been read. A Pong shows that it has.
+        # A worker enforces the limit at most every 20 ms, so the gauge can exceed it while input is still arriving. Wait until each
+        # socket has either been read to the end, which its Pong shows, or been closed.
         for client in clients:
             with contextlib.suppress(ConnectionError):
                 client.next()
