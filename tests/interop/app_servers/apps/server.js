@@ -3,6 +3,7 @@
 'use strict';
 const cluster = require('cluster');
 const http = require('http');
+const net = require('net');
 
 const PROCESSES = 2;
 
@@ -21,7 +22,11 @@ if (cluster.isPrimary) {
   });
 } else {
   let finishing = false;
+  const idle = new Set(); // keep-alive connections between two requests
   const server = http.createServer((request, response) => {
+    const { socket } = request;
+    idle.delete(socket);
+    response.on('finish', () => idle.add(socket));
     if (finishing) response.setHeader('Connection', 'close');
     const path = decodeURIComponent(new URL(request.url, 'http://localhost').pathname);
     const key = request.headers['ringside-key'] ?? '-';
@@ -38,9 +43,12 @@ if (cluster.isPrimary) {
       response.end(body);
     });
   }).listen(Number(process.argv[2]), '127.0.0.1');
+  server.on('connection', (socket) => socket.on('close', () => idle.delete(socket)));
   process.on('message', () => {
     finishing = true;
-    server.closeIdleConnections();
-    cluster.worker.disconnect();
+    // In Node.js 26.15, the HTTP server's own close() also drops new connections whose first request it hasn't read yet. Clients
+    // then lose requests even without a proxy, so close only the listener and the connections that have already been used.
+    net.Server.prototype.close.call(server, () => cluster.worker.disconnect());
+    for (const socket of idle) socket.destroy();
   });
 }
