@@ -3,8 +3,8 @@
 # not yet read, even if a complete request is waiting on it. Node.js 26.1.0 serves that request, so this changed within a major version.
 # Seen: "HTTP/1.1 200 OK" from 26.1.0, and "connection reset" from 26.10.0.
 #
-# A proxy can avoid losing POSTs during a shutdown by opening a new connection for each one. That no longer works, so replacing the
-# workers of a `cluster` under load loses requests.
+# This matters to a client or proxy that opens a new connection for each POST, so that a server that is shutting down can't mistake the
+# connection for an idle one. With Node.js, that no longer protects the request.
 #
 # Installs both versions in a temporary folder (needs micromamba). Exit code 1: the behaviour has changed.
 set -euo pipefail

@@ -46,8 +46,8 @@ if (cluster.isPrimary) {
   server.on('connection', (socket) => socket.on('close', () => idle.delete(socket)));
   process.on('message', () => {
     finishing = true;
-    // In Node.js 26.15, the HTTP server's own close() also drops new connections whose first request it hasn't read yet. Clients
-    // then lose requests even without a proxy, so close only the listener and the connections that have already been used.
+    // In Node.js 26.10 and 26.15, the HTTP server's own close() also drops new connections whose first request it hasn't read yet.
+    // Clients then lose requests even without a proxy, so close only the listener and the idle keep-alive connections.
     net.Server.prototype.close.call(server, () => cluster.worker.disconnect());
     for (const socket of idle) socket.destroy();
   });
